@@ -14,11 +14,11 @@ const PROVISIONER: [&str; 2] = [
 /// Annotation of a volume: the provisioner that is to erase it.
 const PROVISIONED_BY: &str = "pv.kubernetes.io/provisioned-by";
 
-/// True if a provisioner erases the volume as soon as it is released.
+/// True if a provisioner erases the volume as soon as it is released. That of a CSI driver also erases volumes that it has not created.
 pub(super) fn erases(volume: &PersistentVolume) -> bool {
     volume.manager().is_none()
         && volume.spec.persistent_volume_reclaim_policy == ReclaimPolicy::Delete
-        && volume.metadata.annotations.contains_key(PROVISIONED_BY)
+        && (volume.external().is_some() || volume.metadata.annotations.contains_key(PROVISIONED_BY))
 }
 
 /// True if the class names a provisioner that is not part of skep.

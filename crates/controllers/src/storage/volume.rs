@@ -88,15 +88,16 @@ fn next(state: &State, volume: &PersistentVolume, now: Time) -> Option<Change> {
         VolumeData::Erasing if manager.is_some() || volume.replication().is_some() => None,
         // Nobody can erase what is on a node that has left.
         VolumeData::Erasing | VolumeData::Erased => Some(remove(volume)),
+        // Also if it is being deleted: the provisioner's finalizer waits for this phase.
+        _ if phase == VolumePhase::Released && phase != volume.status.phase && external::erases(volume) => {
+            Some(release_external(state, volume, now))
+        }
         _ if is_deleting && phase != VolumePhase::Bound => Some(remove(volume)),
         _ if phase == volume.status.phase => {
             let is_new =
                 phase == VolumePhase::Available && volume.status.last_phase_transition_time.is_none();
             (is_new && state.format() >= KUBERNETES_1_36_SINCE)
                 .then(|| in_phase(volume, phase, now, &volume.status.message))
-        }
-        _ if phase == VolumePhase::Released && external::erases(volume) => {
-            Some(release_external(state, volume, now))
         }
         _ if phase == VolumePhase::Released
             && claim_of(state, volume).is_some_and(PersistentVolumeClaim::is_moving) =>

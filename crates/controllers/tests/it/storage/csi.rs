@@ -3,8 +3,8 @@
 use expect_test::expect;
 use serde_json::{Value, json};
 use skep_api::{
-    ConditionStatus, Event, Kind, Node, NodeCsiDriver, Object, ObjectKey, PersistentVolume,
-    PersistentVolumeClaim as Claim, Pod, ReclaimPolicy, VolumePhase, VolumeSnapshot,
+    ConditionStatus, Event, Kind, Node, NodeCsiDriver, Object, PersistentVolume,
+    PersistentVolumeClaim as Claim, Pod, VolumeSnapshot,
     admit::Validation,
     csi::{Attachment, part},
     merge::merge_patch,
@@ -19,7 +19,7 @@ const IN_USE: &str = "kubernetes.io/csi/disk.example.com^data";
 
 impl Store {
     /// Both nodes have the driver, for two volumes each.
-    fn with_driver() -> Self {
+    pub(super) fn with_driver() -> Self {
         let mut store = Self::new();
         store
             .led
@@ -43,9 +43,9 @@ impl Store {
     }
 
     /// A claim with its volume, both of this name.
-    fn disk(&mut self, name: &str, mode: &str) {
+    pub(super) fn disk(&mut self, name: &str, mode: &str) {
         self.led.create(object(&format!(
-            "{{apiVersion: v1, kind: PersistentVolume, metadata: {{name: {name}, annotations: {{pv.kubernetes.io/provisioned-by: {DRIVER}}}}},
+            "{{apiVersion: v1, kind: PersistentVolume, metadata: {{name: {name}}},
             spec: {{storageClassName: manual, accessModes: [{mode}], capacity: {{storage: 1Gi}}, persistentVolumeReclaimPolicy: Delete,
             csi: {{driver: {DRIVER}, volumeHandle: {name}}}}}}}"
         )));
@@ -273,41 +273,6 @@ fn a_new_volume_goes_where_the_driver_reports_free_space() {
             .waits_for()
             .unwrap()
             .contains("reports less than 10Gi free")
-    );
-}
-
-#[test]
-fn a_volume_that_its_claim_abandons_is_never_released_for_erasure() {
-    let mut store = Store::with_driver();
-    store.disk("data", "ReadWriteOnce");
-    store.run();
-    store.led.invariant = Box::new(|state| {
-        let volume = state
-            .get::<PersistentVolume>(&ObjectKey::cluster("data"))
-            .unwrap();
-        assert_ne!(
-            (volume.status.phase, volume.spec.persistent_volume_reclaim_policy),
-            (VolumePhase::Released, ReclaimPolicy::Delete)
-        );
-    });
-    store.led.edit::<Claim>(&key::<Claim>("data"), |claim| {
-        let name = std::mem::take(&mut claim.spec.volume_name);
-        claim
-            .metadata
-            .annotations
-            .insert(well_known::ABANDONED_VOLUME.to_owned(), name);
-    });
-    store.run();
-    assert_eq!(
-        store
-            .led
-            .state
-            .list::<PersistentVolume>(None)
-            .next()
-            .unwrap()
-            .status
-            .phase,
-        VolumePhase::Released
     );
 }
 

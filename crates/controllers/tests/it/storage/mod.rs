@@ -2,6 +2,7 @@
 
 mod binding;
 mod csi;
+mod csi_claims;
 mod lifecycle;
 
 use expect_test::Expect;
