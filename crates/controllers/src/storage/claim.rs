@@ -135,6 +135,9 @@ impl Controller for ClaimController {
             return result;
         }
         let mut status = status(claim, volume);
+        if let Some(volume) = volume.filter(|volume| volume.external().is_some()) {
+            csi::expansion::report_failure(&mut status, claim, volume, ctx.now);
+        }
         let note = event(claim, &step, status.phase);
         result
             .events
