@@ -202,9 +202,11 @@ fn check_alone(storage: &Storage, record: &Use, claim: &PersistentVolumeClaim) -
     let mut others = users::among(&storage.data_dir, &record.volume_id, may_conflict)?
         .into_iter()
         .filter(|other| other.pod_uid != record.pod_uid && !storage.has_ended(&other.pod_uid));
-    others
-        .find(|other| is_exclusive || other.pod_name == record.pod_name)
-        .map_or(Ok(()), |other| Err(StorageError::InUse(other.pod_name)))
+    match others.find(|other| is_exclusive || other.pod_name == record.pod_name) {
+        Some(other) if is_exclusive => Err(StorageError::Exclusive(other.pod_name)),
+        Some(other) => Err(StorageError::InUse(other.pod_name)),
+        None => Ok(()),
+    }
 }
 
 /// Mounts the data, after giving it to the `fsGroup` of the pod, if there is one.

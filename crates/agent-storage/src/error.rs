@@ -16,6 +16,9 @@ pub enum StorageError {
     /// With the pod.
     #[error("pod {0} still uses the volume")]
     InUse(String),
+    /// With the pod.
+    #[error("volume uses the ReadWriteOncePod access mode and is already in use by another pod: {0}")]
+    Exclusive(String),
     /// A program has ended with an error.
     #[error("{program} failed: {detail}")]
     Program {

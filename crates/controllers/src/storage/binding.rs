@@ -191,7 +191,7 @@ impl<'a> Candidates<'a> {
             return Ok(());
         }
         Err(format!(
-            "the driver of class {} reports less than {size} free for node {}",
+            "node(s) did not have enough free storage: the driver of class {} reports less than {size} free for node {}",
             class.metadata.name, node.metadata.name
         ))
     }

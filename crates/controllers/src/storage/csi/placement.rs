@@ -49,7 +49,7 @@ impl Drivers {
             let present = BTreeSet::from_iter(others.filter(|key| driver_of(state, key) == Some(driver)));
             if !claims.is_subset(&present) && claims.union(&present).count() > max {
                 return Err(format!(
-                    "the CSI driver {driver} takes at most {max} volumes on node {name}"
+                    "node(s) exceed max volume count: the CSI driver {driver} takes at most {max} volumes on node {name}"
                 ));
             }
         }

@@ -242,7 +242,7 @@ fn pods_go_to_nodes_that_have_the_driver_and_capacity_for_another_volume() {
         claim two: Bound 1Gi two
         pod one: a
         pod three: a
-        pod two: the CSI driver disk.example.com takes at most 2 volumes on node a
+        pod two: node(s) exceed max volume count: the CSI driver disk.example.com takes at most 2 volumes on node a
     "#]]);
     assert!(store.has_event("its topology key \"skep.io/pool\" is reserved for skep"));
 }
@@ -268,12 +268,9 @@ fn a_new_volume_goes_where_the_driver_reports_free_space() {
     store.run();
     let claim = |name| store.led.state.get::<Claim>(&key::<Claim>(name)).unwrap();
     assert_eq!(claim("fits").metadata.annotations[well_known::SELECTED_NODE], "b");
-    assert!(
-        claim("huge")
-            .waits_for()
-            .unwrap()
-            .contains("reports less than 10Gi free")
-    );
+    assert!(claim("huge").waits_for().unwrap().contains(
+        "node(s) did not have enough free storage: the driver of class disks reports less than 10Gi free"
+    ));
 }
 
 #[test]
