@@ -221,7 +221,7 @@ impl Scheduling {
             .iter()
             .zip(&decisions)
             .filter_map(|(one, decision)| match &decision.outcome {
-                Outcome::Bind { node } if !one.awaits_provisioner() => Some((&*one.pod, node.as_str())),
+                Outcome::Bind { node } if !one.delays_binding() => Some((&*one.pod, node.as_str())),
                 _ => None,
             });
         let notes = binding_events::bindings(&bound.collect::<Vec<_>>());
@@ -277,13 +277,24 @@ impl Scheduling {
         wall: Time,
     ) -> Placement {
         let pod = &*restricted.pod;
-        let mut marks = Vec::new();
-        let (changes, notes) = match decision.outcome {
-            Outcome::Bind { node } if restricted.awaits_provisioner() => {
+        let mut evicted = Vec::new();
+        let (mut changes, mut notes) = match decision.outcome {
+            Outcome::Bind { node } if restricted.delays_binding() => {
                 self.scheduler.remove_pod(&decision.uid);
                 self.unschedulable
                     .insert(decision.key.clone(), pod.spec.effective_priority());
-                (restricted.requests(&node), Vec::new())
+                if restricted.holders.is_empty() {
+                    (restricted.requests(&node), Vec::new())
+                } else {
+                    evicted.extend(
+                        restricted
+                            .holders
+                            .iter()
+                            .copied()
+                            .filter(|one| !one.metadata.is_deleting()),
+                    );
+                    unscheduled(pod, "Unschedulable", restricted.reasons.join("; "), "", wall)
+                }
             }
             // Bindings are reported together, see `binding_events`.
             Outcome::Bind { node } => (
@@ -293,16 +304,12 @@ impl Scheduling {
             Outcome::Preempt { node, victims, why } => {
                 let priority = pod.spec.effective_priority();
                 self.unschedulable.insert(decision.key.clone(), priority);
-                let (mut changes, mut notes) = explain(restricted, &why, &node, wall);
-                for victim in &victims {
-                    let Some((mark, eviction, note)) = evict(state, pod, victim, wall) else {
-                        continue;
-                    };
-                    marks.push(mark);
-                    changes.push(eviction);
-                    notes.push(note);
-                }
-                (changes, notes)
+                evicted.extend(
+                    victims
+                        .iter()
+                        .filter_map(|victim| pod_in(state.by_uid(&victim.uid)?)),
+                );
+                explain(restricted, &why, &node, wall)
             }
             Outcome::Wait(why) => {
                 let priority = pod.spec.effective_priority();
@@ -310,6 +317,13 @@ impl Scheduling {
                 explain(restricted, &why, "", wall)
             }
         };
+        let mut marks = Vec::new();
+        for victim in evicted {
+            let (mark, eviction, note) = evict(pod, victim, wall);
+            marks.push(mark);
+            changes.push(eviction);
+            notes.push(note);
+        }
         Placement {
             pod: decision.key,
             uid: decision.uid,

@@ -1,8 +1,8 @@
 //! The changes that carry out the scheduler's decisions: bindings, preemptions, and the status of unschedulable pods.
 
 use skep_api::{Condition, ConditionStatus, Kind, Pod, Time};
-use skep_scheduler::{Explanation, Victim};
-use skep_state::{Change, DeleteOptions, Precondition, State, Verb};
+use skep_scheduler::Explanation;
+use skep_state::{Change, DeleteOptions, Precondition, Verb};
 
 use super::binding_events::COMPONENT;
 use crate::{EventNote, pods::disrupted, storage::Restriction};
@@ -21,18 +21,12 @@ pub(super) fn bind(pod: &Pod, node: String) -> Change {
 }
 
 /// Evicts a pod that is preempted by another.
-pub(super) fn evict(
-    state: &State,
-    pod: &Pod,
-    victim: &Victim,
-    wall: Time,
-) -> Option<(Change, Change, EventNote)> {
-    let object = state.get::<Pod>(&victim.key)?;
+pub(super) fn evict(pod: &Pod, victim: &Pod, wall: Time) -> (Change, Change, EventNote) {
     let message = format!(
         "Preempted by pod {} (priority {}) on node {}",
         pod.metadata.key(),
         pod.spec.effective_priority(),
-        object.spec.node_name
+        victim.spec.node_name
     );
     let why = format!(
         "{COMPONENT}: makes room for pod {} of priority {}",
@@ -40,17 +34,17 @@ pub(super) fn evict(
         pod.spec.effective_priority()
     );
     let only_if = Precondition {
-        uid: Some(victim.uid.clone()),
+        uid: Some(victim.metadata.uid.clone()),
         revision: None,
     };
-    let mark = disrupted(object, "PreemptionByScheduler", why, wall);
+    let mark = disrupted(victim, "PreemptionByScheduler", why, wall);
     let verb = Verb::Delete {
         kind: Kind::Pod,
-        key: victim.key.clone(),
+        key: victim.metadata.key(),
         options: DeleteOptions::default(),
     };
-    let note = EventNote::normal(object, COMPONENT, "Preempted", message);
-    Some((mark, Change { only_if, verb }, note))
+    let note = EventNote::normal(victim, COMPONENT, "Preempted", message);
+    (mark, Change { only_if, verb }, note)
 }
 
 /// Writes why a pod is unschedulable, and its nominated node; nothing if the status has both already.

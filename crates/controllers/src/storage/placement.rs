@@ -5,8 +5,8 @@ use std::{borrow::Cow, collections::BTreeSet};
 
 use skep_admission::owners::is_garbage;
 use skep_api::{
-    AccessMode, Kind, Node, NodeSelector, ObjectKey, PersistentVolume, PersistentVolumeClaim, Pod, Resource,
-    Volume, VolumeMode,
+    AccessMode, Kind, Node, NodeSelector, ObjectKey, PersistentVolume, PersistentVolumeClaim, Pod,
+    PreemptionPolicy, Resource, Volume, VolumeMode,
 };
 use skep_state::{Change, State};
 
@@ -26,6 +26,8 @@ pub(crate) struct Restriction<'a> {
     pub(crate) reasons: Vec<String>,
     /// Claims, classes and CSI drivers for which the placement of this pod changes what is possible for the next one.
     pub(crate) contended: BTreeSet<ObjectKey>,
+    /// Pods of lower priority that use its `ReadWriteOncePod` claims. They are preempted once a node has room for the pod.
+    pub(crate) holders: Vec<&'a Pod>,
     unbound: Vec<Candidates<'a>>,
     /// `None` for all nodes.
     nodes: Option<Vec<&'a Node>>,
@@ -46,6 +48,7 @@ impl<'a> Restriction<'a> {
             pod: Cow::Borrowed(pod),
             reasons: Vec::new(),
             contended: BTreeSet::new(),
+            holders: Vec::new(),
             unbound: Vec::new(),
             nodes: None,
             state,
@@ -91,9 +94,9 @@ impl<'a> Restriction<'a> {
         })
     }
 
-    /// True if the pod is bound only after an external provisioner has created a volume for the chosen node.
-    pub(crate) fn awaits_provisioner(&self) -> bool {
-        self.unbound.iter().any(|claim| claim.external().is_some())
+    /// True if the pod is bound only after the holders have ended, or an external provisioner has created a volume for the chosen node.
+    pub(crate) fn delays_binding(&self) -> bool {
+        !self.holders.is_empty() || self.unbound.iter().any(|claim| claim.external().is_some())
     }
 
     /// Asks the external provisioners for volumes that the node reaches.
@@ -191,6 +194,7 @@ impl<'a> Restriction<'a> {
             self.contended.insert(claim.key());
             return Ok(());
         };
+        let preempts = one_pod && self.add_holders(&claim.key());
         let node = &other.spec.node_name;
         let other = &other.metadata.name;
         let remedy = volume
@@ -198,7 +202,12 @@ impl<'a> Restriction<'a> {
             .map(|_| out_of_service::remedy(self.state, node))
             .unwrap_or_default();
         if one_pod {
-            return Err(format!("pod {other} uses it, and it is ReadWriteOncePod{remedy}"));
+            let why = format!("pod {other} uses it, and it is ReadWriteOncePod{remedy}");
+            if !preempts {
+                return Err(why);
+            }
+            self.reasons.push(format!("claim {}: {why}", claim.metadata.name));
+            return Ok(());
         }
         self.only(
             &[node],
@@ -208,6 +217,29 @@ impl<'a> Restriction<'a> {
             ),
         );
         Ok(())
+    }
+
+    /// Adds the pods that use the claim to the holders; false if the pod may not preempt all of them.
+    fn add_holders(&mut self, claim: &ObjectKey) -> bool {
+        let state = self.state;
+        let spec = &self.pod.spec;
+        let is_lower = |other: &Pod| other.spec.effective_priority() < spec.effective_priority();
+        if spec.preemption_policy == Some(PreemptionPolicy::Never)
+            || !state.pods_mounting(claim).all(is_lower)
+        {
+            return false;
+        }
+        for other in state.pods_mounting(claim) {
+            if self
+                .holders
+                .iter()
+                .all(|known| known.metadata.uid != other.metadata.uid)
+            {
+                self.holders.push(other);
+            }
+        }
+        self.contended.insert(claim.clone());
+        true
     }
 
     /// Leaves these nodes, without looking at the others.

@@ -134,6 +134,24 @@ fn access_modes_hold_among_pods_that_come_at_once() {
 }
 
 #[test]
+fn a_claim_for_one_pod_is_taken_from_a_pod_of_lower_priority_only_by_one_that_can_run() {
+    let mut store = Store::new();
+    let running = |store: &mut Store| {
+        store.run();
+        let pods = store.led.state.pods_mounting(&key::<Claim>("low"));
+        Vec::from_iter(pods.map(|pod| pod.metadata.name.clone()))
+    };
+    store.used("low", "1Gi", "accessModes: [ReadWriteOncePod]");
+    store.run();
+    store.pod("equal", "low", "");
+    store.pod("patient", "low", "priority: 5, preemptionPolicy: Never");
+    store.pod("misfit", "low", "priority: 7, nodeSelector: {disk: none}");
+    assert_eq!(running(&mut store), ["low"]);
+    store.pod("high", "low", "priority: 9");
+    assert_eq!(running(&mut store), ["high"]);
+}
+
+#[test]
 fn hundreds_of_claims_get_a_volume_each() {
     let mut store = Store::new();
     store.class("at-once", "skep.io/local, volumeBindingMode: Immediate");
