@@ -60,6 +60,9 @@ async fn attach_one(storage: &Arc<Storage>, pod: &Arc<Pod>, source: &Volume) -> 
     check_mode(pod, source, &volume)?;
     let backend = Backend::of(&storage.data_dir, &volume)?;
     if let Backend::Csi { .. } = backend {
+        if !is_used(pod, source) {
+            return Ok(());
+        }
         return attach_csi(
             storage,
             pod,
@@ -139,6 +142,14 @@ async fn attach_csi(
         )
     })
     .await
+}
+
+/// True if a container has the volume as a mount or a device.
+pub(super) fn is_used(pod: &Pod, source: &Volume) -> bool {
+    pod.spec.containers_with_ephemeral().any(|one| {
+        one.volume_mounts.iter().any(|mount| mount.name == source.name)
+            || one.volume_devices.iter().any(|device| device.name == source.name)
+    })
 }
 
 /// A container takes a block volume as a device, and any other as a mount.

@@ -13,8 +13,14 @@ use skep_api::{Container, Pod, VolumeMount};
 use tokio::sync::OwnedRwLockReadGuard;
 
 use super::{
-    Result, Storage, StorageError, attach::DEVICE, attachment::attached, backend::engine, error::At,
-    source::path_id, stall, users::Use,
+    Result, Storage, StorageError,
+    attach::{DEVICE, is_used},
+    attachment::attached,
+    backend::engine,
+    error::At,
+    source::path_id,
+    stall,
+    users::Use,
 };
 
 /// The persistent volumes of a pod by name. None is copied while this lives.
@@ -29,6 +35,9 @@ pub async fn hold(storage: &Arc<Storage>, pod: &Arc<Pod>) -> Result<Held> {
     let mut uses = BTreeMap::new();
     for source in pod.spec.volumes.iter().filter(|source| source.needs_driver()) {
         let found = attached(storage, pod, source).await?;
+        if found.is_none() && !is_used(pod, source) {
+            continue;
+        }
         let unmounted = || StorageError::NotNow(format!("volume {} is no longer mounted", source.name));
         uses.insert(source.name.clone(), found.ok_or_else(unmounted)?);
     }

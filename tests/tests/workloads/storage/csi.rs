@@ -4,7 +4,7 @@ use std::fs;
 
 use nix::mount::{MntFlags, umount2};
 use skep_tests::{
-    Cluster, Engine, SLEEPER, assert_contains, assert_fails, eventually, kubernetes::in_repository,
+    Cluster, Engine, SLEEPER, assert_contains, assert_fails, eventually, kubernetes::in_repository, manifest,
 };
 
 use super::{SOON, sh, shows, user};
@@ -297,4 +297,16 @@ fn a_driver_can_change_its_limit_of_volumes_and_get_tokens_as_secrets() {
         csi_cluster.calls(r#"volume_context: {"csi.storage.k8s.io/serviceAccount.tokens""#),
         0
     );
+}
+
+#[test]
+fn a_driver_is_not_called_for_a_volume_that_no_container_uses() {
+    let csi_cluster = CsiCluster::with_claim();
+    csi_cluster.0.apply(&manifest::pod(
+        "idle",
+        &format!("{{name: main, image: '{SLEEPER}'}}"),
+        "volumes: [{name: data, persistentVolumeClaim: {claimName: data}}]",
+    ));
+    assert_eq!(sh(&csi_cluster.0, "idle", "true").code, 0);
+    assert_eq!(csi_cluster.calls("NodeStageVolume"), 0);
 }
