@@ -3,6 +3,7 @@
 //! A volume is a directory or a loop file in STORE. Each call that changes something adds a line to `STORE/calls`. A file
 //! `STORE/METHOD` makes that method misbehave: it holds `lie`, `hang`, `stumble` for an error after the work, or the number of a gRPC status.
 //! While there is a file `STORE/mount-group`, the driver advertises that it applies a pod's `fsGroup` itself.
+//! While there is a file `STORE/plain`, it publishes a directory without a mount.
 
 use std::{
     convert::Infallible,
@@ -278,6 +279,9 @@ fn publish(request: &Publish) -> Outcome<()> {
         return bind(Path::new(&device), target);
     }
     fs::create_dir_all(target)?;
+    if store("plain").exists() {
+        return Ok(());
+    }
     if request.staging_path.is_empty() {
         mount(
             Some("tmpfs"),

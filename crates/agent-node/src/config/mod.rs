@@ -100,6 +100,8 @@ pub struct AgentConfig {
     pub log_dir: Option<PathBuf>,
     /// The absolute path of the directory that the manifests of CSI drivers take for the kubelet's; without it, no driver registers.
     pub kubelet_dir: Option<PathBuf>,
+    /// Refuses a claim's volume that its CSI driver has published without a mount.
+    pub checks_csi_mounts: bool,
     /// Interval between full resyncs with the engine.
     pub resync: Duration,
     /// Time between readings of resource usage; not zero.
@@ -151,6 +153,7 @@ impl Default for AgentConfig {
             log_bytes_max: 20 << 20,
             log_dir: None,
             kubelet_dir: None,
+            checks_csi_mounts: true,
             resync: Duration::from_secs(60),
             metrics_interval: Duration::from_secs(10),
             metrics_listen: None,

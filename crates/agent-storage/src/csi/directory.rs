@@ -116,20 +116,20 @@ pub(super) fn create_for(publication: &Publication, wanted: &Wanted, node: &str)
     Ok(())
 }
 
-/// A pod must not take an empty directory on the node's disk for its volume. Only an inline volume may be a plain directory.
-pub(super) fn check_published(publication: &Publication, is_inline: bool) -> Result<()> {
+/// A pod must not take an empty directory on the node's disk for its volume. With `may_be_plain`, a directory needs no mount.
+pub(super) fn check_published(publication: &Publication, may_be_plain: bool) -> Result<()> {
     let target = &publication.target;
     let is_there = match fs::metadata(target) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => false,
         found if publication.is_block => found.at("look at", target)?.file_type().is_block_device(),
         found => {
             found.at("look at", target)?.is_dir()
-                && (is_inline || target.is_symlink() || is_mount_point(target)?)
+                && (may_be_plain || target.is_symlink() || is_mount_point(target)?)
         }
     };
     is_there.then_some(()).ok_or_else(|| {
         StorageError::NotNow(format!(
-            "the CSI driver {} reports success, but {} has no volume: its pod has to mount a directory above that with mountPropagation: Bidirectional",
+            "the CSI driver {} reports success, but {} has no volume: its pod has to mount a directory above that with mountPropagation: Bidirectional; for a driver that mounts nothing, start the agent with --no-csi-mount-check",
             publication.driver,
             target.display()
         ))

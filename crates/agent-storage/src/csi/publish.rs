@@ -83,8 +83,8 @@ pub(crate) async fn publish(storage: &Arc<Storage>, wanted: &Wanted, record: &Us
         )
         .await?;
     let placed = publication.clone();
-    let is_inline = wanted.bound.is_none();
-    blocking(move || directory::check_published(&placed, is_inline)).await?;
+    let may_be_plain = wanted.bound.is_none() || !storage.config.checks_csi_mounts;
+    blocking(move || directory::check_published(&placed, may_be_plain)).await?;
     if awaits_expansion(wanted) {
         // The failure is in the claim's status, and keeps no pod from its data.
         drop(expand(&calls, &publication).await);

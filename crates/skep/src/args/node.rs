@@ -81,6 +81,9 @@ pub(crate) struct NodeArgs {
     /// Directory that the manifests of CSI drivers take for the kubelet's; none for no CSI drivers. Untouched until a pod mounts it
     #[arg(long, value_name = "DIR", default_value = "/var/lib/kubelet", value_parser = values::directory_or_none, help_heading = NODE)]
     kubelet_dir: String,
+    /// Start pods also on volumes that a CSI driver provides as plain directories, as a kubelet does
+    #[arg(long, help_heading = NODE)]
+    no_csi_mount_check: bool,
     /// Id of this machine at the node autoscaler's externalgrpc provider, unless it ends in the node's name
     #[arg(long, value_name = "ID", help_heading = NODE)]
     provider_id: Option<String>,
@@ -200,6 +203,7 @@ impl NodeArgs {
         config.registry_listen =
             (self.registry_port != 0).then(|| ([127, 0, 0, 1], self.registry_port).into());
         config.log_dir = (self.pod_log_dir != "none").then(|| self.pod_log_dir.clone().into());
+        config.checks_csi_mounts = !self.no_csi_mount_check;
         config.kubelet_dir = (self.kubelet_dir != "none").then(|| self.kubelet_dir.clone().into());
         config.provider_id = self.provider_id.clone().unwrap_or_default();
         config.power_off_command.clone_from(&self.power_off_command);

@@ -310,3 +310,17 @@ fn a_driver_is_not_called_for_a_volume_that_no_container_uses() {
     assert_eq!(sh(&csi_cluster.0, "idle", "true").code, 0);
     assert_eq!(csi_cluster.calls("NodeStageVolume"), 0);
 }
+
+#[test]
+fn a_plain_directory_is_a_volume_only_without_the_mount_check() {
+    let mut csi_cluster = CsiCluster::with_claim();
+    let kubelet_dir = csi_cluster.path("kubelet");
+    let cluster = &mut csi_cluster.0;
+    fs::write(cluster.path("store/plain"), "").unwrap();
+    cluster.apply(&user("db", &["data"]));
+    shows(cluster, &["describe", "pod", "db"], "--no-csi-mount-check");
+    cluster.kill();
+    cluster.set_args(&["--kubelet-dir", &kubelet_dir, "--no-csi-mount-check"]);
+    cluster.up_and_wait();
+    assert_eq!(sh(cluster, "db", "ls /data").code, 0);
+}
