@@ -11,7 +11,7 @@ use skep_api::{
 use super::{
     Result, Storage, StorageError,
     attachment::attached,
-    backend::{Backend, check_docker},
+    backend::{Backend, check_docker, is_block_device},
     csi::{self, Wanted},
     error::At,
     fs_group, id, replication, size_bytes, stall,
@@ -94,6 +94,9 @@ async fn attach_one(storage: &Arc<Storage>, pod: &Arc<Pod>, source: &Volume) -> 
         if record.is_docker {
             return Ok(());
         }
+        if let Backend::Device(device) = &backend {
+            return bind_device(device, &storage.volumes.mount_point(&pod, &source)?);
+        }
         if let Backend::Directory(directory) = &backend
             && !directory.is_replicated()
             && volume.provided_size() < volume.size()
@@ -130,10 +133,9 @@ async fn attach_csi(
     let pod = Arc::clone(pod);
     let source = source.clone();
     blocking(move || {
-        let mut target = storage.volumes.mount_point(&pod, &source)?;
+        let target = storage.volumes.mount_point(&pod, &source)?;
         if !published.path.is_dir() {
-            target.push(DEVICE);
-            fs::write(&target, "").at("create", &target)?;
+            return bind_device(&published.path, &target);
         }
         bind(
             &published.path,
@@ -226,6 +228,19 @@ fn bind(data: &Path, group_of: Option<&Pod>, target: &Path) -> Result<()> {
         fs_group::apply(data, pod).at("change the group of", data)?;
     }
     mount(Some(data), target, None::<&str>, MsFlags::MS_BIND, None::<&str>).at("mount", data)
+}
+
+/// Mounts a block device on the file [`DEVICE`] in the directory.
+fn bind_device(device: &Path, directory: &Path) -> Result<()> {
+    if !is_block_device(device) {
+        return Err(StorageError::NotNow(format!(
+            "the node has no block device {}",
+            device.display()
+        )));
+    }
+    let target = directory.join(DEVICE);
+    fs::write(&target, "").at("create", &target)?;
+    bind(device, None, &target)
 }
 
 /// The claim and its volume, once that can be mounted.

@@ -1,6 +1,9 @@
 //! Where the data of a persistent volume is.
 
-use std::path::{Path, PathBuf};
+use std::{
+    os::unix::fs::FileTypeExt,
+    path::{Path, PathBuf},
+};
 
 use skep_agent_node::{
     spec::absolute,
@@ -21,6 +24,8 @@ pub(super) enum Backend {
         mount_options: Vec<String>,
     },
     Local(PathBuf),
+    /// A `local` volume with the volume mode `Block`.
+    Device(PathBuf),
     HostPath(HostPathVolumeSource),
     /// Wherever a CSI driver has published the volume with this id.
     Csi {
@@ -40,9 +45,12 @@ impl Backend {
             });
         }
         if spec.volume_mode == VolumeMode::Block {
+            if let Some(source) = &spec.local {
+                return Ok(Self::Device(absolute(&source.path).into()));
+            }
             let name = &volume.metadata.name;
             return Err(StorageError::NotNow(format!(
-                "volume {name} has the volumeMode Block, which needs a CSI driver"
+                "volume {name} has the volumeMode Block, which needs the source local or a CSI driver"
             )));
         }
         let mount_options = spec.mount_options.clone();
@@ -92,6 +100,13 @@ impl Backend {
             } => Opened::nfs(data_dir, &source.server, &source.path, mount_options),
             Self::Csi { data_dir, id } => published(data_dir, id),
             Self::Local(path) if path.is_dir() => Ok(Opened::plain(path)),
+            Self::Device(_) => Err(StorageError::NotNow(
+                "it is a block device, which has no files".to_owned(),
+            )),
+            Self::Local(path) if is_block_device(path) => Err(StorageError::NotNow(format!(
+                "{} is a block device, which skep neither formats nor mounts: mount it and name that directory, or use the volumeMode Block",
+                path.display()
+            ))),
             Self::Local(path) => Err(StorageError::Missing(format!("directory {}", path.display()))),
             Self::HostPath(source) => {
                 Ok(host_path::check(source).map(|()| Opened::plain(absolute(&source.path)))?)
@@ -103,6 +118,11 @@ impl Backend {
     pub(super) fn takes_fs_group(&self) -> bool {
         matches!(self, Self::Local(_)) || matches!(self, Self::Directory(directory) if directory.is_local())
     }
+}
+
+pub(super) fn is_block_device(path: &Path) -> bool {
+    path.metadata()
+        .is_ok_and(|found| found.file_type().is_block_device())
 }
 
 fn published(data_dir: &Path, id: &str) -> Result<Opened> {

@@ -90,7 +90,7 @@ pub struct Container {
     /// Whether a change of a resource restarts the container; it does not where not stated.
     #[serde(skip_serializing_if = "is_default")]
     pub resize_policy: Vec<ContainerResizePolicy>,
-    /// Volumes as block devices. skep has none, so the pod waits.
+    /// Claims with the volume mode Block, as devices.
     #[serde(skip_serializing_if = "is_default")]
     #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "devicePath")))]
     pub volume_devices: Vec<VolumeDevice>,

@@ -91,7 +91,7 @@ pub enum VolumeMode {
     /// As a directory.
     #[default]
     Filesystem,
-    /// As a block device; for volumes of CSI drivers.
+    /// As a block device; for local volumes and those of CSI drivers.
     Block,
 }
 
