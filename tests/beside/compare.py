@@ -5,6 +5,7 @@
 Prints each difference that differences.txt does not explain, and each explanation that is no longer needed.
 """
 
+import base64
 import json
 import re
 import sys
@@ -85,7 +86,19 @@ class Server:
 
 
 class Kubernetes(Server):
-    """The version at hand has mutating admission policies as `v1beta1` only."""
+    """The version at hand has mutating admission policies as `v1beta1` only, and some CEL only in stored expressions."""
+
+    def __init__(self, kubeconfig: str) -> None:
+        super().__init__(kubeconfig)
+        self.etcd = Path(kubeconfig).resolve().with_name("etcd-url").read_text().strip()
+
+    def store(self, definition: Json) -> None:
+        """Writes a definition into etcd, as a server of the next version would."""
+        metadata = definition["metadata"] | {"uid": "stored", "creationTimestamp": "2026-01-31T12:00:00Z"}
+        value = definition | {"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": metadata}
+        entry = {"key": f"/registry/apiextensions.k8s.io/customresourcedefinitions/{metadata['name']}", "value": json.dumps(value)}
+        encoded = {name: base64.b64encode(text.encode()).decode() for name, text in entry.items()}
+        self.pool.request("POST", f"{self.etcd}/v3/kv/put", json.dumps(encoded))
 
     def send(self, request: Request) -> Answer:
         path = request.path.replace("/v1/mutatingadmissionpolic", "/v1beta1/mutatingadmissionpolic")
@@ -105,7 +118,7 @@ def collection(kubernetes: Server, document: Json) -> tuple[str, bool]:
     return f"{prefix}{namespace}/{name}", f"{name}/status" in resources
 
 
-def batches(kubernetes: Server, kinds: list[str]) -> Iterator[list[Request]]:
+def batches(kubernetes: Kubernetes, kinds: list[str]) -> Iterator[list[Request]]:
     """The requests of a batch do not depend on each other."""
     generator = Generator(kubernetes.get("/openapi/v2")["definitions"])
     for sample in SAMPLES["kinds"]:
@@ -134,7 +147,8 @@ def batches(kubernetes: Server, kinds: list[str]) -> Iterator[list[Request]]:
         yield [Request(f"delete {kind}", "DELETE", one, {})]
     if not kinds or "expressions" in kinds:
         yield list(checked_expressions())
-        yield from expressions()
+        yield from expressions(kubernetes, "expressions", "Rule")
+        yield from expressions(kubernetes, "stored expressions", "StoredRule")
         yield from mutations()
     for step in load("sequence.yaml") if not kinds or "sequence" in kinds else []:
         method, path, *subtype = step["send"].split()
@@ -143,11 +157,12 @@ def batches(kubernetes: Server, kinds: list[str]) -> Iterator[list[Request]]:
         yield [Request(f"sequence {step['name']}", method, path, step.get("body", {}), media_type, **expected)]
 
 
-def definition(fields: Json) -> Json:
+def definition(fields: Json, kind: str = "Rule") -> Json:
+    plural = f"{kind.lower()}s"
     version = {"name": "v1", "served": True, "storage": True}
-    spec = {"group": "example.com", "scope": "Cluster", "names": {"kind": "Rule", "plural": "rules"}}
+    spec = {"group": "example.com", "scope": "Cluster", "names": {"kind": kind, "plural": plural}}
     versions = [version | {"schema": {"openAPIV3Schema": {"type": "object", "properties": fields}}}]
-    return {"metadata": {"name": "rules.example.com"}, "spec": spec | {"versions": versions}}
+    return {"metadata": {"name": f"{plural}.example.com"}, "spec": spec | {"versions": versions}}
 
 
 def checked_expressions() -> Iterator[Request]:
@@ -192,16 +207,20 @@ def mutations() -> Iterator[list[Request]]:
     yield list(pods.values())
 
 
-def expressions() -> Iterator[list[Request]]:
-    """A definition with a field for each rule, and an object for each field."""
+def expressions(kubernetes: Kubernetes, section: str, kind: str) -> Iterator[list[Request]]:
+    """A definition with a field for each rule of this section of expressions.yaml, and an object for each field."""
     listed = load("expressions.yaml")
-    rules = [rule for expression in listed["expressions"] for rule in (expression, f"!({expression})")]
+    rules = [rule for expression in listed[section] for rule in (expression, f"!({expression})")]
     fields = {
         f"rule{index}": {"type": "object", "properties": listed["schema"], "x-kubernetes-validations": [{"rule": rule}]}
         for index, rule in enumerate(rules)
     }
-    yield [Request("sequence expressions", "POST", DEFINITIONS, definition(fields))]
-    path, empty = "/apis/example.com/v1/rules?dryRun=All", {"apiVersion": "example.com/v1", "kind": "Rule", "metadata": {"name": "a"}}
+    is_stored = section.startswith("stored")
+    if is_stored:
+        kubernetes.store(definition(fields, kind))
+    yield [Request(f"sequence {section}", "POST", DEFINITIONS, definition(fields, kind), only_if_accepted=is_stored)]
+    path = f"/apis/example.com/v1/{kind.lower()}s?dryRun=All"
+    empty = {"apiVersion": "example.com/v1", "kind": kind, "metadata": {"name": "a"}}
     yield [Request("expression none", "POST", path, empty, until=201)]
     yield [
         Request(f"expression {rule}", "POST", path, empty | {field: listed["value"]})

@@ -41,6 +41,10 @@ expressions:
   - self.list.map(n, n * 2).filter(n, n > 2) == [6, 4] && self.list.exists_one(n, n == 1) && self.list + [4] == [3, 1, 2, 4]
   - self.list[3] == 0
   - self.list.sum() == 6 && self.list.max() == 3 && self.list.min() == 1 && !self.list.isSorted() && self.list.indexOf(2) == 2
+  - self.list.filter(n, false).sum() == 0 && self.list.filter(n, false).isSorted() && [1, 2, 1].lastIndexOf(1) == 2 && self.words.indexOf('c') == -1
+  - self.list.filter(n, false).min() == 0
+  - "[self.every, self.every].sum() == duration('3h') && [0.5, self.share].sum() == 2.5 && self.words.max() == 'b' && [false, true].isSorted()"
+  - "[9223372036854775807, self.count].sum() > 0"
   - self.list == [1, 2, 3]
   - self.set == [2, 1]
   - sets.contains(self.list, self.set) && sets.intersects(self.list, [2, 9]) && !sets.equivalent(self.list, self.set)
@@ -84,6 +88,31 @@ expressions:
   - format.named('uuid').value().validate('a').hasValue() && !format.named('named').hasValue() && format.dns1035Label().validate('1a').hasValue()
   - "!format.dns1123LabelPrefix().validate('ab-').hasValue() && format.byte().validate('*').hasValue() && format.uri().validate('a').hasValue()"
   - format.date().validate('2026-02-30').hasValue() && !format.datetime().validate('2026-01-31T12:00:00Z').hasValue()
+
+# Kubernetes 1.34 evaluates these functions, and accepts them in new expressions only from 1.35 on.
+stored expressions:
+  - lists.range(3) == [0, 1, 2] && lists.range(0) == []
+  - lists.range(-1) == []
+  - self.list.reverse() == [2, 1, 3] && self.list.filter(n, false).reverse() == []
+  - self.set.reverse() == [1, 2]
+  - self.list.slice(1, 3) == [1, 2] && self.list.slice(3, 3) == []
+  - self.list.slice(2, 1) == []
+  - self.list.slice(-1, 1) == []
+  - self.list.slice(0, 4) == []
+  - (self.list + self.set).distinct() == [3, 1, 2] && (self.parts + self.parts).distinct().size() == 2
+  - "[dyn(1), dyn(1.0), dyn(1u), dyn('1')].distinct().size() == 2"
+  - "[self.list, self.set].flatten() == [3, 1, 2, 1, 2] && [[self.list]].flatten() == [self.list]"
+  - "[[self.list]].flatten(2) == self.list && [self.list].flatten(9) == self.list && [self.list].flatten(0) == [self.list]"
+  - "[dyn(1), dyn([2]), dyn([])].flatten() == [1, 2]"
+  - "[self.list].flatten(-1) == []"
+  - self.list.sort() == [1, 2, 3] && ['é', 'b', 'B'].sort() == ['B', 'b', 'é'] && self.list.filter(n, false).sort() == []
+  - "[true, false].sort()[1] && [b'b', b'a'].sort()[0] == b'a' && [2u, 1u].sort()[0] == 1u && [self.share, -0.5].sort()[0] == -0.5"
+  - "[self.every, duration('1s')].sort()[1] == self.every && [self.at, timestamp(0)].sort()[1] == self.at"
+  - "[dyn(2), dyn(1.0)].sort().size() == 2"
+  - "[dyn(self.list)].sort().size() == 1"
+  - self.list.sortBy(n, -n) == [3, 2, 1] && self.list.sortBy(n, n % 2) == [2, 3, 1]
+  - self.parts.sortBy(part, part.?name.orValue(''))[1].name == 'a'
+  - self.parts.sortBy(part, part.name).size() == 2
 
 # The checks when an expression is written: each has words of its refusal, or none if it is accepted.
 unbounded:

@@ -83,28 +83,13 @@ fn a_new_rule_spares_the_values_that_stay() {
     );
 }
 
-/// kube-apiserver 1.34 refuses these in new expressions, so they are not compared with it.
 #[test]
-fn lists_are_sorted_reversed_and_flattened() {
-    let value = json!([{ "name": "b", "ports": [[2], [3]] }, { "name": "a", "ports": [[1]] }]);
-    for source in [
-        "lists.range(3).reverse() == [2, 1, 0] && lists.range(-1) == []",
-        "self.map(one, one.name).sort() == ['a', 'b']",
-        "self.sortBy(one, one.name).map(one, one.ports).flatten(2) == [1, 2, 3]",
-        "self.map(one, one.ports).flatten() == [[2], [3], [1]]",
-        "[2, 1, 2].distinct().slice(1, 2) == [1]",
-    ] {
-        assert_eq!(holds(source, &value), Ok(true), "{source}");
-        let faults = check::type_faults(&policy([source.replace("self", "object")]), None, None);
-        assert!(faults.is_empty(), "{faults:?}");
-    }
-    for source in [
-        "[1, 'a'].sort()",
-        "[1.0, 0.0 / 0.0].sort()",
-        "self.sort()",
-        "self.flatten(-1)",
-    ] {
-        assert!(holds(&format!("{source} != []"), &value).is_err(), "{source}");
+fn a_list_without_a_total_order_is_not_sorted() {
+    for list in ["[1, 'a']", "[1.0, 0.0 / 0.0]", "[self, self]"] {
+        assert!(
+            holds(&format!("{list}.sort() != []"), &json!({})).is_err(),
+            "{list}"
+        );
     }
 }
 
