@@ -19,7 +19,7 @@ pub(crate) struct Listener {
     _sockets: Group,
 }
 
-/// Where a client is answered.
+/// The socket registry and the bind target of one DNS client's listener.
 pub(crate) struct Place<'a> {
     pub(crate) sockets: &'a sockets::Sockets,
     pub(crate) target: BindTarget<'a>,

@@ -93,7 +93,7 @@ impl Resolver {
         }
     }
 
-    /// The same resolver, listening on another port.
+    /// A clone of this resolver whose sockets will bind to `port`.
     #[must_use]
     pub fn on_port(&self, port: u16) -> Self {
         let mut moved = self.clone();

@@ -19,7 +19,7 @@ use crate::spec::{Facts, Sources, pod_field, resource_field};
 pub(super) struct File {
     pub(super) bytes: Vec<u8>,
     pub(super) mode: u32,
-    /// Its owner, as containers see it.
+    /// The uid of the file's owner, in the containers' user namespace.
     pub(super) user: u32,
 }
 

@@ -56,9 +56,9 @@ pub struct ContainerRestartRuleOnExitCodes {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub enum ContainerRestartRuleOperator {
-    /// It is one of them.
+    /// The exit code is among `values`.
     In,
-    /// It is none of them.
+    /// The exit code is not among `values`.
     NotIn,
 }
 

@@ -135,7 +135,7 @@ pub struct DeploymentStatus {
     /// Progress of the rollout: stable revision, step and checks.
     #[serde(skip_serializing_if = "is_default")]
     pub rollout: Option<RolloutStatus>,
-    /// How often a replica set needed another name.
+    /// Number of hash collisions in the names of the deployment's replica sets.
     #[serde(skip_serializing_if = "is_default")]
     pub collision_count: Option<i32>,
     /// Number of pods that are being deleted and have not ended yet.

@@ -46,7 +46,7 @@ pub struct MutatingAdmissionPolicySpec {
     pub reinvocation_policy: Option<ReinvocationPolicy>,
 }
 
-/// One change of an object.
+/// A CEL expression that changes an object during admission, as an apply configuration or a JSON patch.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]

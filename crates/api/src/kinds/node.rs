@@ -319,7 +319,7 @@ pub enum NodeAddressType {
 pub struct ContainerImage {
     /// The image's names and tags.
     pub names: Vec<String>,
-    /// Its size in bytes.
+    /// Size of the image in bytes.
     #[serde(skip_serializing_if = "is_default")]
     pub size_bytes: i64,
 }

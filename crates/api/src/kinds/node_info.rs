@@ -55,7 +55,7 @@ pub struct NodeSystemInfo {
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct NodeSwapStatus {
-    /// Its size in bytes.
+    /// Total swap space of the node in bytes.
     #[serde(skip_serializing_if = "is_default")]
     pub capacity: Option<i64>,
 }

@@ -6,7 +6,7 @@ use crate::{Condition, ConditionStatus, ContainerStatus, Object, Pod};
 /// Condition of a Deployment, StatefulSet or DaemonSet: the [`Ending`] of its pods, with the reason `Completed` or `Failed`.
 pub const ENDED: &str = "skep.io/Ended";
 
-/// How a pod or a workload has ended.
+/// The final outcome of a pod or workload with a container that has exited and will not restart.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Ending {
     /// Containers have succeeded, and any others are ready.

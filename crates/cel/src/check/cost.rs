@@ -54,7 +54,7 @@ impl<'a> Estimate<'a> {
     }
 }
 
-/// How many values of this schema fit in a request.
+/// Upper bound on the cardinality of a schema: the request size limit divided by its shortest JSON value.
 pub(crate) fn occurrences_max(schema: &Value) -> u64 {
     REQUEST_BYTES / (json_bytes_min(schema) + 1)
 }

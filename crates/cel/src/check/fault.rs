@@ -7,7 +7,7 @@ use crate::CompileError;
 /// An expression that kube-apiserver would refuse.
 #[derive(Debug)]
 pub struct Fault {
-    /// Its field, and what is wrong.
+    /// The path of the field that holds the expression, and the error message.
     pub error: FieldError,
     /// True if it cannot even be parsed.
     pub is_syntax: bool,
