@@ -113,7 +113,7 @@ fn a_released_format_never_changes() {
         assert!(
             new.is_empty(),
             "format {format} is released and does not have {new:#?}\n\
-             Give a kind `.since(N)` in crates/api/src/kinds/mod.rs. Add the rest to SINCE in crates/api/src/format/since.rs: a field as \"Type.field\", a word as \"Type.field=word\"."
+             Give a kind `.since(N)` in crates/api/src/kinds/table.rs. Add the rest to SINCE in crates/api/src/format/since.rs: a field as \"Type.field\", a word as \"Type.field=word\"."
         );
         let gone: Vec<_> = released.difference(&now).filter(|one| !is_widened(one)).collect();
         assert!(
