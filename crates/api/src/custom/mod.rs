@@ -17,5 +17,6 @@ pub use catalog::{Catalog, DEFINITIONS_MAX};
 pub(crate) use check::{check, pattern};
 pub use definition::{Definition, version_priority};
 pub use object::CustomObject;
+pub use prune::prune_embedded_metadata;
 pub(crate) use prune::{fill_defaults, prune};
 pub(crate) use schema::Schema;

@@ -1,5 +1,7 @@
 //! Pruning and defaulting by a structural schema.
 
+use std::collections::BTreeSet;
+
 use serde_json::Value;
 
 use super::Schema;
@@ -54,6 +56,35 @@ fn prune_node(
             };
             for (index, item) in items.iter_mut().enumerate() {
                 prune_node(item, inner, preserve, &path.index(index), pruned);
+            }
+        }
+        _ => {}
+    }
+}
+
+/// Prunes only the metadata of the objects that are embedded in a custom object; returns the names of the removed fields.
+pub fn prune_embedded_metadata(document: &mut Value, schema: &Value) -> BTreeSet<String> {
+    let mut names = BTreeSet::new();
+    prune_embedded(document, Schema::root(schema), &mut |_, name, _| {
+        names.insert(name.to_owned());
+    });
+    names
+}
+
+fn prune_embedded(value: &mut Value, schema: Schema<'_>, pruned: &mut Pruned<'_>) {
+    match (value, schema.child("items")) {
+        (Value::Object(fields), _) => {
+            for (name, field) in fields {
+                if name == "metadata" && schema.is_embedded_resource() {
+                    prune_metadata(field, &Path::ROOT, pruned);
+                } else if let Some(inner) = schema.field(name) {
+                    prune_embedded(field, inner, pruned);
+                }
+            }
+        }
+        (Value::Array(items), Some(inner)) => {
+            for item in items {
+                prune_embedded(item, inner, pruned);
             }
         }
         _ => {}

@@ -257,7 +257,12 @@ impl CustomResourceDefinition {
     /// The built-in kind that this defines once more, such as cert-manager's Certificate. Such a definition has no effect.
     pub fn built_in(&self) -> Option<Kind> {
         let CustomResourceDefinitionSpec { group, names, .. } = &self.spec;
-        Kind::from_name(&names.kind).filter(|kind| kind.group() == group && kind.plural() == names.plural)
+        Self::built_in_named(group, &names.kind, &names.plural)
+    }
+
+    /// As [`Self::built_in`], from the names in a document that need not be decoded.
+    pub fn built_in_named(group: &str, kind: &str, plural: &str) -> Option<Kind> {
+        Kind::from_name(kind).filter(|kind| kind.group() == group && kind.plural() == plural)
     }
 }
 

@@ -5,7 +5,7 @@ mod document;
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
-use skep_api::{BackupSchedule, Exposure, FromValue, Kind, Service, well_known};
+use skep_api::{BackupSchedule, CustomResourceDefinition, Exposure, FromValue, Service, well_known};
 
 use self::document::{group, has_ended, is_deleting, key, name, owners, text};
 pub use self::document::{own_kind, remove};
@@ -182,6 +182,12 @@ fn defined_kind(definition: &Value) -> (&str, &str) {
     (text(&spec["group"]), text(&spec["names"]["kind"]))
 }
 
+fn defines_built_in(definition: &Value) -> bool {
+    let (group, kind) = defined_kind(definition);
+    let plural = text(&definition["spec"]["names"]["plural"]);
+    CustomResourceDefinition::built_in_named(group, kind, plural).is_some()
+}
+
 /// The kinds and names of the classes that a claim, a pod or a workload names.
 fn classes(object: &Value) -> impl Iterator<Item = (&str, &str)> {
     let spec = &object["spec"];
@@ -229,9 +235,8 @@ impl<'a> Index<'a> {
         });
         // The objects of a built-in kind outlive a definition of it.
         let deleted_kinds = of_kind("CustomResourceDefinition")
-            .filter(|definition| is_deleting(definition))
-            .map(defined_kind)
-            .filter(|(group, kind)| Kind::from_name(kind).is_none_or(|own| own.group() != *group));
+            .filter(|definition| is_deleting(definition) && !defines_built_in(definition))
+            .map(defined_kind);
         Self {
             deleted_namespaces: deleted_namespaces(saved),
             deleted_kinds: deleted_kinds.collect(),

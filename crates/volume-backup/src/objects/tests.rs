@@ -119,7 +119,7 @@ fn the_contents_of_a_deleted_namespace_or_definition_stay_deleted() {
 fn the_objects_of_a_built_in_kind_outlive_its_definition() {
     let definition = json!({
         "metadata": {"deletionTimestamp": "2027-01-01T00:00:00Z"},
-        "spec": {"group": "cert-manager.io", "names": {"kind": "Certificate"}},
+        "spec": {"group": "cert-manager.io", "names": {"kind": "Certificate", "plural": "certificates"}},
     });
     let saved = [
         object(
