@@ -5,6 +5,7 @@
 mod adapt;
 mod choice;
 mod decision;
+mod deviations;
 mod existing;
 mod objects;
 mod placement;

@@ -12,10 +12,10 @@ use skep_client::{
 use skep_proto::{Validation, WriteOptions};
 use skep_volume_backup::{
     Source,
-    objects::{MANAGER, REVISIONS, Restored, Stage, pool_addresses, remove},
+    objects::{MANAGER, REVISIONS, Restored, Stage, remove},
 };
 
-use super::{Restore, RestoreCounts};
+use super::{Restore, RestoreCounts, deviations::warn_of_changes};
 use crate::untyped::text;
 
 /// Annotation of a restored object that has yet to get its owners back, by this run or a repeated one.
@@ -138,7 +138,7 @@ impl<'a> Creator<'a> {
                     if errors::is_not_found(&error)
                         && (["Job", "Pod"].contains(&object.kind())
                             || REVISIONS.contains(&object.kind())) => {}
-                Ok(Some(id)) => warn_of_changes(ctx, object, &id, deadline).await,
+                Ok(Some(id)) => warn_of_changes(ctx, object, &id, &title(object), deadline).await,
                 Ok(None) => {}
                 Err(error) => done.fail(
                     ctx,
@@ -354,40 +354,6 @@ fn take_settings(live: &mut Value, wanted: &Value) {
         match wanted["metadata"].get(field) {
             Some(value) => live["metadata"][field] = value.clone(),
             None => remove(live, "/metadata", &[field]),
-        }
-    }
-}
-
-/// Says in what a restored object is not as it was.
-async fn warn_of_changes(
-    ctx: &Context,
-    object: &Restored<'_>,
-    id: &ResourceId,
-    deadline: tokio::time::Instant,
-) {
-    let name = title(object);
-    if object.kind() == "BackupSchedule" && object.saved["spec"]["suspend"] != true {
-        ctx.warn(format_args!(
-            "{name} is suspended, in case this cluster is a trial. To resume it: skep patch backupschedule {} --type=merge -p '{{\"spec\":{{\"suspend\":false}}}}'",
-            id.name
-        ));
-    }
-    if object.kind() != "Service" {
-        return;
-    }
-    let before = pool_addresses(object.saved);
-    if before.is_some() {
-        let has_address = live::follow(ctx, id, async |live| Ok(live.and_then(pool_addresses)));
-        drop(tokio::time::timeout_at(deadline, has_address).await);
-    }
-    let live = find(ctx, object).await.unwrap_or_default();
-    let cluster_ip = |service: &Value| service["spec"]["clusterIP"].as_str().map(str::to_owned);
-    for (before, now) in [
-        (before, pool_addresses(&live)),
-        (cluster_ip(object.saved), cluster_ip(&live)),
-    ] {
-        if let Some(before) = before.filter(|before| now.as_ref() != Some(before)) {
-            ctx.warn(format_args!("{name} had the address {before}, which is taken or outside this cluster's ranges; it now has {}", now.as_deref().unwrap_or("none")));
         }
     }
 }
