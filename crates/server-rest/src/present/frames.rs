@@ -91,7 +91,10 @@ impl Presenter {
         if ends_initial_events {
             metadata["annotations"] = json!({"k8s.io/initial-events-end": "true"});
         }
-        let object = json!({"apiVersion": *self.api_version, "kind": self.kind, "metadata": metadata});
+        let object = match &self.table {
+            Some(table) if ends_initial_events => self.bookmark_table(table, &metadata),
+            _ => json!({"apiVersion": *self.api_version, "kind": self.kind, "metadata": metadata}),
+        };
         Ok(self.frame("BOOKMARK", &self.encode(&Item::Value(object))?))
     }
 

@@ -5,7 +5,7 @@ mod item;
 mod list;
 mod table;
 
-use std::sync::Arc;
+use std::sync::{Arc, atomic::AtomicBool};
 
 use http::StatusCode;
 use serde_json::Value;
@@ -40,6 +40,8 @@ pub(crate) struct Presenter {
     scale: bool,
     /// Set in the form of a table.
     table: Option<Table>,
+    /// Of a watch, only the first event defines the columns.
+    has_sent_columns: AtomicBool,
     include: Include,
     gzip: bool,
 }
@@ -72,6 +74,7 @@ impl Presenter {
             scale: call.part() == Some(Subresource::Scale),
             table: matches!(form, Form::Table(_))
                 .then(|| call.backend.table(call.selection().kind, &call.resource.version)),
+            has_sent_columns: AtomicBool::new(false),
             include: Include::parse(&call.query)?,
             gzip: media::accepts_gzip(&call.head.headers),
         })

@@ -1,11 +1,13 @@
 //! The `Table` of `meta.k8s.io`, which `kubectl get` prints.
 
+use std::sync::atomic::Ordering;
+
 use serde_json::{Value, json};
 use skep_api::Object;
 use skep_proto::TableColumn;
 use skep_state::State;
 
-use super::{Item, Presenter};
+use super::{Item, PARTIAL, Presenter};
 use crate::{Result, Table, query::Query};
 
 /// The `includeObject` parameter: the part of its object that a table row carries.
@@ -47,12 +49,35 @@ impl Presenter {
 
     /// A table of one row.
     pub(super) fn table_of(&self, state: &State, table: &Table, object: &Object) -> Value {
-        let mut document = head(
-            &self.api_version,
-            &table.columns,
+        let row = self.row(state, table, object);
+        self.with_row(
+            table,
             &json!({"resourceVersion": object.meta().resource_version}),
-        );
-        document["rows"] = vec![self.row(state, table, object).to_value()].into();
+            &row,
+        )
+    }
+
+    /// The bookmark after the initial events. Clients find its annotation in a row, since a table's own metadata has none.
+    pub(super) fn bookmark_table(&self, table: &Table, metadata: &Value) -> Value {
+        let object = json!({"apiVersion": *self.api_version, "kind": PARTIAL, "metadata": metadata});
+        let row = Item::Row {
+            cells: vec![Value::from(""); table.columns.len()],
+            object: Some(Box::new(Item::Value(object))),
+        };
+        self.with_row(
+            table,
+            &json!({"resourceVersion": metadata["resourceVersion"]}),
+            &row,
+        )
+    }
+
+    fn with_row(&self, table: &Table, metadata: &Value, row: &Item<'_>) -> Value {
+        let mut document = if self.has_sent_columns.swap(true, Ordering::Relaxed) {
+            json!({"apiVersion": *self.api_version, "kind": "Table", "metadata": metadata, "columnDefinitions": null})
+        } else {
+            head(&self.api_version, &table.columns, metadata)
+        };
+        document["rows"] = vec![row.to_value()].into();
         document
     }
 }
