@@ -131,6 +131,9 @@ fn issuer() -> Response {
 }
 
 async fn schemas(backend: &dyn Backend, head: Parts) -> Result<Response> {
+    if let Some(document) = extension::schemas(backend, head.uri.path()).await? {
+        return Ok(response::json(StatusCode::OK, &document));
+    }
     let state = backend.view();
     let gzip = media::accepts_gzip(&head.headers);
     let built = tokio::task::spawn_blocking(move || openapi::serve(&state, &head.uri, &head.headers)).await;

@@ -82,13 +82,14 @@ fn serve(config: Arc<ServerConfig>, socket: TcpStream) -> Outcome {
     Ok(())
 }
 
-/// A discovery document, a list of metrics, or the request itself.
+/// A discovery document, an OpenAPI index, a list of metrics, or the request itself.
 fn page(path: &str, head: &[String], is_certified: bool) -> Value {
     match path.split('/').collect::<Vec<_>>()[..] {
         ["", "apis", group, version] => json!({
             "kind": "APIResourceList", "apiVersion": "v1", "groupVersion": format!("{group}/{version}"),
             "resources": [{ "name": "toys", "singularName": "toy", "kind": "Toy", "namespaced": true, "verbs": ["get"] }],
         }),
+        ["", "openapi", "v3"] => json!({ "paths": { "apis/toys.example.com/v1": {} } }),
         ["", "apis", "external.metrics.k8s.io", ..] => json!({ "items": [{ "value": "2" }] }),
         _ => json!({ "request": head, "certified": is_certified }),
     }

@@ -1,4 +1,4 @@
-//! [`Cache`]: the discovery documents of extension servers.
+//! [`Cache`]: the resources of extension servers, and whether they publish schemas.
 
 use std::{
     collections::BTreeMap,
@@ -7,30 +7,44 @@ use std::{
 };
 
 use serde_json::Value;
+use skep_api::APIService;
 use skep_sys::Locked;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 const CACHED_FOR: Duration = Duration::from_secs(30);
+
+/// Discovery of all other groups waits this long for a server that has just stopped answering.
+const ANSWER_WITHIN: Duration = Duration::from_secs(3);
 
 /// The entries of an `APIResourceList`; `None` if the server gave none.
 pub(crate) type ResourceList = Option<Arc<[Value]>>;
 
-/// The latest answers, by uid and revision of the APIService.
+/// The latest answers of extension servers.
 #[derive(Debug, Default)]
-pub struct Cache(Mutex<BTreeMap<(String, u64), (Instant, ResourceList)>>);
+pub struct Cache {
+    pub(super) resources: Answers<ResourceList>,
+    pub(super) has_schemas: Answers<bool>,
+}
 
-impl Cache {
-    pub(super) fn expire(&self) {
-        self.0
-            .locked()
-            .retain(|_, (fetched, _)| fetched.elapsed() < CACHED_FOR);
+/// By uid and revision of the APIService.
+#[derive(Debug, Default)]
+pub(super) struct Answers<T>(Mutex<BTreeMap<(String, u64), (Instant, T)>>);
+
+impl<T: Clone + Default> Answers<T> {
+    /// A request that times out is cached as the default value.
+    pub(super) async fn get_or_fetch(&self, service: &APIService, request: impl Future<Output = T>) -> T {
+        let key = (service.metadata.uid.clone(), service.metadata.revision());
+        if let Some(answer) = self.get(&key) {
+            return answer;
+        }
+        let answer = timeout(ANSWER_WITHIN, request).await.unwrap_or_default();
+        self.0.locked().insert(key, (Instant::now(), answer.clone()));
+        answer
     }
 
-    pub(super) fn get(&self, key: &(String, u64)) -> Option<ResourceList> {
-        self.0.locked().get(key).map(|(_, listed)| listed.clone())
-    }
-
-    pub(super) fn insert(&self, key: (String, u64), listed: ResourceList) {
-        self.0.locked().insert(key, (Instant::now(), listed));
+    fn get(&self, key: &(String, u64)) -> Option<T> {
+        let mut answers = self.0.locked();
+        answers.retain(|_, (fetched, _)| fetched.elapsed() < CACHED_FOR);
+        answers.get(key).map(|(_, answer)| answer.clone())
     }
 }

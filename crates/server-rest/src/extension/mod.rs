@@ -2,6 +2,7 @@
 
 mod cache;
 mod resources;
+mod schemas;
 
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, request::Parts};
 use skep_access::{Attributes, User};
@@ -13,7 +14,7 @@ pub use self::{
     cache::Cache,
     resources::{get, resources},
 };
-pub(crate) use self::{cache::ResourceList, resources::discover_all};
+pub(crate) use self::{cache::ResourceList, resources::discover_all, schemas::schemas};
 use crate::{
     ApiError, Backend, Response, Result, call,
     path::{self, ResourcePath},

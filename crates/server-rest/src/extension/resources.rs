@@ -1,6 +1,6 @@
 //! Discovers the resources of an extension server.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::future::join_all;
@@ -11,7 +11,6 @@ use http::{
 use serde_json::Value;
 use skep_api::APIService;
 use skep_http::Connection;
-use tokio::time::timeout;
 
 use super::{GROUP_HEADER, USER_HEADER, cache::ResourceList, is_available};
 use crate::{Backend, mime};
@@ -19,15 +18,15 @@ use crate::{Backend, mime};
 const DOCUMENT_BYTES_MAX: usize = 8 << 20;
 const MESSAGE_CHARS_MAX: usize = 200;
 
-/// Discovery of all other groups waits this long for a server that has just stopped answering.
-const ANSWER_WITHIN: Duration = Duration::from_secs(3);
+/// The user in whose name discovery documents and schemas are read.
+pub(super) const AGGREGATOR: &str = "system:kube-aggregator";
 
 /// Asks for the entries of the `APIResourceList` of the APIService's group and version.
 ///
 /// # Errors
 /// Why there is no such list.
 pub async fn resources(connection: Connection, service: &APIService) -> Result<Vec<Value>, String> {
-    let list = get(connection, service, "system:kube-aggregator", "").await?;
+    let list = get(connection, service, AGGREGATOR, "").await?;
     Ok(list["resources"].as_array().cloned().unwrap_or_default())
 }
 
@@ -42,7 +41,17 @@ pub async fn get(
     path: &str,
 ) -> Result<Value, String> {
     let path = format!("/apis/{}/{}{path}", service.spec.group, service.spec.version);
-    let request = Request::get(&path)
+    get_absolute(connection, service, user, &path).await
+}
+
+/// As [`get`], for any path of the server.
+pub(super) async fn get_absolute(
+    connection: Connection,
+    service: &APIService,
+    user: &str,
+    path: &str,
+) -> Result<Value, String> {
+    let request = Request::get(path)
         .header(HOST, &service.metadata.name)
         .header(ACCEPT, mime::JSON)
         .header(USER_HEADER, user)
@@ -67,7 +76,6 @@ pub async fn get(
 
 /// One resource list for each APIService, from the cache where possible.
 pub(crate) async fn discover_all(backend: &dyn Backend, services: &[&APIService]) -> Vec<ResourceList> {
-    backend.extensions().expire();
     join_all(services.iter().map(|service| discover(backend, service))).await
 }
 
@@ -75,20 +83,16 @@ async fn discover(backend: &dyn Backend, service: &APIService) -> ResourceList {
     if !is_available(service) {
         return None;
     }
-    let key = (service.metadata.uid.clone(), service.metadata.revision());
-    if let Some(listed) = backend.extensions().get(&key) {
-        return listed;
-    }
     let request = async {
-        resources(backend.extension(service).await.ok()?, service)
+        let connection = backend.extension(service).await.ok()?;
+        resources(connection, service)
             .await
             .ok()
+            .map(Arc::<[Value]>::from)
     };
-    let listed: ResourceList = timeout(ANSWER_WITHIN, request)
+    backend
+        .extensions()
+        .resources
+        .get_or_fetch(service, request)
         .await
-        .ok()
-        .flatten()
-        .map(Arc::from);
-    backend.extensions().insert(key, listed.clone());
-    listed
 }

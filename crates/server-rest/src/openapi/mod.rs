@@ -72,19 +72,21 @@ pub fn serve(state: &State, uri: &Uri, headers: &HeaderMap) -> Response<Bytes> {
     response.expect("the headers are ASCII")
 }
 
+/// The list of the documents of version 3, with those of extension servers, each given as `apis/GROUP/VERSION`.
+pub(crate) fn index(state: &State, mut prefixes: Vec<String>) -> Value {
+    prefixes.extend(Resource::all(state).iter().map(paths::prefix));
+    let entry = |prefix: String| {
+        let url = format!("/openapi/v3/{prefix}");
+        (prefix, json!({ "serverRelativeURL": url }))
+    };
+    json!({ "paths": prefixes.into_iter().map(entry).collect::<Map<_, _>>() })
+}
+
 fn build(state: &State, path: &str) -> Option<Value> {
     let mut resources = Resource::all(state);
     match path {
         "/openapi/v2" => Some(document(state, &resources, Version::V2)),
-        "/openapi/v3" => {
-            let entry = |prefix: String| {
-                (
-                    prefix.clone(),
-                    json!({ "serverRelativeURL": format!("/openapi/v3/{prefix}") }),
-                )
-            };
-            Some(json!({ "paths": resources.iter().map(paths::prefix).map(entry).collect::<Map<_, _>>() }))
-        }
+        "/openapi/v3" => Some(index(state, Vec::new())),
         _ => {
             let prefix = path.strip_prefix("/openapi/v3/")?;
             resources.retain(|resource| paths::prefix(resource) == prefix);

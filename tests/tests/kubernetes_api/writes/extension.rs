@@ -51,6 +51,21 @@ fn register(cluster: &Cluster, name: &str, service: &str, reason: &str) {
     );
 }
 
+/// Of the server's two groups, only that of toys has schemas.
+fn check_schemas(cluster: &Cluster) {
+    let index = raw(cluster, "/openapi/v3")["paths"].take();
+    assert!(
+        index["api/v1"].is_object() && index["apis/external.metrics.k8s.io/v1beta1"].is_null(),
+        "{index}"
+    );
+    let url = index["apis/toys.example.com/v1"]["serverRelativeURL"]
+        .as_str()
+        .unwrap();
+    let seen = raw(cluster, &format!("{url} --as ann"));
+    assert_eq!(seen["request"][0], format!("GET {url} HTTP/1.1"));
+    refused(cluster, &format!("kubectl get --raw {url}/more"), "", "NotFound");
+}
+
 pub(super) fn check(cluster: &Cluster) {
     let proxied = raw(
         cluster,
@@ -82,6 +97,7 @@ pub(super) fn check(cluster: &Cluster) {
     );
 
     register(cluster, "v1beta1.external.metrics.k8s.io", "hook", "Passed");
+    check_schemas(cluster);
     cluster.apply(AUTOSCALER);
     cluster.watch("hpa/web", "the autoscaler has the metric", SOON, |hpa| {
         let status = &hpa["status"];
