@@ -5,10 +5,11 @@ use std::sync::Arc;
 
 use skep_state::State;
 
-use crate::{Attributes, User, allows, impersonate, impersonation::GROUP};
-
-const NODE_PREFIX: &str = "system:node:";
-const NODES: &str = "system:nodes";
+use crate::{
+    Attributes, User, allows, impersonate,
+    impersonation::GROUP,
+    node::{NODE_PREFIX, NODES},
+};
 
 /// The node of the pod whose token a service account presents.
 const NODE_NAME: &str = "authentication.kubernetes.io/node-name";

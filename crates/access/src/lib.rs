@@ -13,6 +13,7 @@ mod credential;
 mod default_roles;
 mod impersonation;
 pub mod jwt;
+mod node;
 pub mod oidc;
 mod rbac;
 pub mod review;

@@ -8,7 +8,7 @@ use skep_api::{
 };
 use skep_state::State;
 
-use crate::{Attributes, User, rule};
+use crate::{Attributes, User, node, rule};
 
 /// The roles that a refusal suggests, the weakest first.
 const SUGGESTED: [&str; 6] = [
@@ -48,6 +48,8 @@ pub enum Grant<'a> {
     Masters,
     /// The request needs no role: health, discovery, and reviews of one's own access.
     Basic,
+    /// The user is a node, and one of its pods names the object.
+    Node,
     /// This binding grants this role.
     Binding(&'a ObjectMeta, &'a RoleRef),
 }
@@ -92,6 +94,7 @@ pub(crate) fn find<'a>(state: &'a State, user: &'a User, request: &'a Attributes
     grants(state, user, namespace)
         .find(|(_, rules)| rules.iter().any(|rule| rule::allows(rule, request)))
         .map(|(grant, _)| grant)
+        .or_else(|| node::allows(state, user, request).then_some(Grant::Node))
 }
 
 /// The user's rules in a namespace; at the cluster scope if that is empty.
@@ -218,6 +221,7 @@ impl fmt::Display for Grant<'_> {
         match self {
             Self::Masters => f.write_str("allowed for the group system:masters"),
             Self::Basic => f.write_str("allowed without a role"),
+            Self::Node => f.write_str("allowed for a node whose pod names the object"),
             Self::Binding(binding, role) => {
                 let kind = if binding.namespace.is_empty() {
                     Kind::ClusterRoleBinding

@@ -4,6 +4,7 @@
 mod admission;
 mod audit;
 mod impersonation;
+mod node;
 mod rbac;
 mod tokens;
 

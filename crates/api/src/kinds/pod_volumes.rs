@@ -1,8 +1,10 @@
-//! The claims and storage drivers behind a pod's volumes.
+//! The objects that a pod names, and the storage drivers behind its volumes.
+
+use std::collections::BTreeSet;
 
 use serde::Deserialize;
 
-use crate::{CsiVolumeSource, ObjectKey, Pod, Volume, csi};
+use crate::{Container, CsiVolumeSource, Kind, ObjectKey, Pod, Volume, csi};
 
 impl Volume {
     /// True if a storage driver provides the volume: a claim, an NFS export or an inline CSI volume.
@@ -15,6 +17,27 @@ impl Volume {
 }
 
 impl Pod {
+    /// The config maps, secrets and claims that the pod's variables, volumes and image pulls name.
+    pub fn named_objects(&self) -> BTreeSet<(Kind, ObjectKey)> {
+        let spec = &self.spec;
+        let containers = spec
+            .containers_with_ephemeral()
+            .flat_map(Container::config_sources);
+        let volumes = spec.volumes.iter().flat_map(Volume::config_sources);
+        let pulls = spec
+            .image_pull_secrets
+            .iter()
+            .map(|secret| (Kind::Secret, secret.name.as_str()));
+        let namespace = &self.metadata.namespace;
+        containers
+            .chain(volumes)
+            .chain(pulls)
+            .filter(|(_, name)| !name.is_empty())
+            .map(|(kind, name)| (kind, ObjectKey::new(namespace, name)))
+            .chain(self.claims().map(|key| (Kind::PersistentVolumeClaim, key)))
+            .collect()
+    }
+
     /// The claim behind one of the pod's volumes.
     pub fn claim_of(&self, volume: &Volume) -> Option<ObjectKey> {
         let named = volume

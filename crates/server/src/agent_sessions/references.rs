@@ -2,31 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use skep_api::{Container, CsiVolumeSource, Kind, Object, ObjectKey, Pod, ScanReport, Volume};
+use skep_api::{CsiVolumeSource, Kind, Object, ObjectKey, Pod, ScanReport};
 
 /// An object, by kind and name.
 pub(crate) type Reference = (Kind, ObjectKey);
-
-/// The config maps, secrets and claims that a pod's variables, volumes and image pulls name.
-fn named_by(pod: &Pod) -> BTreeSet<Reference> {
-    let spec = &pod.spec;
-    let containers = spec
-        .containers_with_ephemeral()
-        .flat_map(Container::config_sources);
-    let volumes = spec.volumes.iter().flat_map(Volume::config_sources);
-    let pulls = spec
-        .image_pull_secrets
-        .iter()
-        .map(|secret| (Kind::Secret, secret.name.as_str()));
-    let namespace = &pod.metadata.namespace;
-    containers
-        .chain(volumes)
-        .chain(pulls)
-        .filter(|(_, name)| !name.is_empty())
-        .map(|(kind, name)| (kind, ObjectKey::new(namespace, name)))
-        .chain(pod.claims().map(|key| (Kind::PersistentVolumeClaim, key)))
-        .collect()
-}
 
 /// The objects that an object of this node depends on.
 pub(super) fn needed_on(node: &str, object: &Object) -> BTreeSet<Reference> {
@@ -52,7 +31,7 @@ fn driven_by(source: &CsiVolumeSource) -> impl Iterator<Item = Reference> {
     secrets.chain([(Kind::CSIDriver, ObjectKey::cluster(&source.driver))])
 }
 
-/// As [`named_by`], with the pod's runtime class, the drivers of its inline volumes, and the inputs of image policies: its namespace, and the scan reports of its images.
+/// As [`Pod::named_objects`], with the pod's runtime class, the drivers of its inline volumes, and the inputs of image policies: its namespace, and the scan reports of its images.
 fn needed_for(pod: &Pod) -> BTreeSet<Reference> {
     let containers = pod.spec.containers_with_ephemeral();
     let mounted = pod
@@ -62,7 +41,7 @@ fn needed_for(pod: &Pod) -> BTreeSet<Reference> {
         .filter_map(|volume| Some(&volume.image.as_ref()?.reference));
     let images = containers.map(|container| &container.image).chain(mounted);
     let reports = images.filter_map(|image| ScanReport::key_for(image));
-    let mut needed = named_by(pod);
+    let mut needed = pod.named_objects();
     needed.extend(reports.map(|key| (Kind::ScanReport, key)));
     needed.insert((Kind::Namespace, ObjectKey::cluster(&pod.metadata.namespace)));
     let class = pod.spec.runtime_class_name.iter();
@@ -113,7 +92,8 @@ mod tests {
         let Object::Pod(pod) = Object::from_value(document).unwrap() else {
             panic!("a pod")
         };
-        let names: Vec<String> = named_by(&pod)
+        let names: Vec<String> = pod
+            .named_objects()
             .into_iter()
             .map(|(_, key)| key.to_string())
             .collect();
