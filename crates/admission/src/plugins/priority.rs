@@ -56,7 +56,7 @@ pub(crate) fn unknown(state: &State, name: &str) -> FieldError {
         "there is no PriorityClass `{name}`: write one of {}, or create it",
         classes.join(", ")
     );
-    FieldError::new("spec.priorityClassName", Reason::Invalid, message)
+    FieldError::new("spec.priorityClassName", Reason::Forbidden, message)
 }
 
 /// Sets the pod's priority, or refuses the pod.

@@ -22,10 +22,16 @@ pub(crate) fn autoscaler(autoscaler: &mut HorizontalPodAutoscaler) {
             ..MetricSpec::default()
         });
     }
-    if spec.behavior.is_some() {
+    if let Some(stated) = &spec.behavior {
+        // In Kubernetes the default of this window is the controller's, and is not written into the object.
+        let mut scale_down = spec.scale_down();
+        scale_down.stabilization_window_seconds = stated
+            .scale_down
+            .as_ref()
+            .and_then(|rules| rules.stabilization_window_seconds);
         spec.behavior = Some(HorizontalPodAutoscalerBehavior {
             scale_up: Some(spec.scale_up()),
-            scale_down: Some(spec.scale_down()),
+            scale_down: Some(scale_down),
         });
     }
 }

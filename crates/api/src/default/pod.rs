@@ -176,7 +176,7 @@ fn default_container(container: &mut Container) {
 
 /// Images tagged `latest`, or without a tag, change: they are always pulled.
 fn pull_policy(image: &str) -> ImagePullPolicy {
-    if image.is_empty() || image.contains('@') {
+    if image.is_empty() || image.contains(['@', ' ']) {
         return ImagePullPolicy::IfNotPresent;
     }
     let name = image.rsplit('/').next().unwrap_or_default();

@@ -43,7 +43,14 @@ pub fn document(object: &Object) -> Value {
             if let Some(metadata) = document["metadata"].as_object_mut() {
                 metadata.remove("generation");
             }
+            remove(&mut document, "/series", "count", &json!(0));
         }
+        Object::Namespace(_) => remove(
+            &mut document,
+            "/metadata",
+            "deletionGracePeriodSeconds",
+            &json!(0),
+        ),
         _ => {}
     }
     document
@@ -61,7 +68,12 @@ pub(crate) fn with_whole_seconds(mut document: Value, object: &Object) -> Value 
 pub(crate) fn has_derived_fields(kind: Kind) -> bool {
     matches!(
         kind,
-        Kind::ControllerRevision | Kind::Event | Kind::Job | Kind::PersistentVolumeClaim | Kind::StatefulSet
+        Kind::ControllerRevision
+            | Kind::Event
+            | Kind::Job
+            | Kind::Namespace
+            | Kind::PersistentVolumeClaim
+            | Kind::StatefulSet
     )
 }
 

@@ -34,6 +34,9 @@ pub const EXTRA_HEADERS: &str = "X-Remote-Extra-";
 /// The condition of an APIService whose server answers.
 pub const AVAILABLE: &str = "Available";
 
+/// The message of that condition for an APIService without a Service.
+pub const LOCAL_MESSAGE: &str = "Local APIServices are always available";
+
 /// The group in which skep answers while no extension server does.
 const METRICS: &str = "metrics.k8s.io";
 

@@ -81,6 +81,7 @@ pub(crate) async fn delete(call: &Call, kind: Kind) -> Result<Response> {
         // Kubernetes marks an object as deleted only if it stays for a while, as a pod does.
         if deleted.gone && kind != Kind::Pod {
             let meta = Arc::make_mut(&mut deleted.object).meta_mut();
+            meta.generation = (meta.generation - 1).max(1);
             meta.deletion_timestamp = None;
             meta.deletion_grace_period_seconds = None;
         }

@@ -78,7 +78,7 @@ impl Task for Extensions {
 impl Extensions {
     async fn check(&self, service: &APIService) -> Result<Finding, Finding> {
         let Some((to, port)) = address(service) else {
-            return Ok(("Local", "Local APIServices are always available".to_owned()));
+            return Ok(("Local", extension::LOCAL_MESSAGE.to_owned()));
         };
         let group = &service.spec.group;
         if extension::is_reserved(group) {

@@ -14,7 +14,7 @@ use skep_api::{
 use skep_proto::request::Target;
 use skep_state::State;
 
-use super::reserved;
+use super::{normalize, reserved};
 use crate::failure::Failure;
 
 /// The label with the namespace's own name, for selectors.
@@ -69,6 +69,7 @@ pub(super) fn admit(
     if let Object::Namespace(namespace) = &mut decoded.object {
         complete(namespace);
     }
+    normalize::drop_redundant(&mut decoded.object);
     Ok(decoded)
 }
 

@@ -15,7 +15,7 @@ use super::{
     converted::Converted,
     edit::{Edit, Edited, Ownership},
     editor::Editor,
-    embedded_metadata, formerly_dropped,
+    embedded_metadata, formerly_dropped, normalize,
     steps::Admission,
     view::{View, check_subresource},
 };
@@ -192,6 +192,7 @@ impl<'a> Attempt<'a> {
 
     fn change(&self, mut new: Object) -> Change {
         let Some(live) = self.view.live else {
+            normalize::set_initial_conditions(&mut new, now());
             return Change::create(new);
         };
         if !self.view.is_status() {

@@ -21,6 +21,7 @@ mod evict;
 mod expressions;
 mod fingerprint;
 mod formerly_dropped;
+mod normalize;
 mod object_ref;
 mod options;
 mod plan;
