@@ -7,19 +7,19 @@ use http::{StatusCode, request::Parts};
 use http_body_util::Full;
 use serde_json::{Value, json};
 use skep_access::Attributes;
-use skep_api::{Kind, Node, ObjectKey};
+use skep_api::{Kind, Node, ObjectKey, Pod};
 use skep_observe_metrics::{
     Received,
     prometheus::{self, Exposition, NodeReading},
 };
 use skep_server_rest::{ApiError, Response};
+use skep_state::State;
 use tonic::body::Body;
 
 use super::{Monitor, scrape::response};
 use crate::{authorize::caller, clock::now, config::CLUSTER_DOMAIN, usage::Usage};
 
-const PATHS: &str =
-    "/metrics, /metrics/cadvisor, /metrics/resource, /stats/summary, /healthz, /pods and /configz";
+const PATHS: &str = "/metrics, /metrics/cadvisor, /metrics/resource, /stats/summary, /healthz, /pods, /runningpods and /configz";
 
 type Families = fn(&mut Exposition<'_>, &[NodeReading<'_>]);
 
@@ -47,6 +47,7 @@ pub(crate) fn serve_at(monitor: &Monitor, address: IpAddr, request: &Parts) -> R
         {
             needs(own)
         }
+        Some("runningpods") if skep_access::allows(&state, &caller.user, &needs("pods")) => needs("pods"),
         _ => needs("proxy"),
     };
     monitor.authorizer.authorize(&caller, &needed)?;
@@ -82,13 +83,11 @@ pub(crate) fn serve(usage: &Usage, name: &str, path: &str) -> Result<Response, A
         }
         "/healthz" if node.is_ready() => return Ok(whole("text/plain; charset=utf-8", "ok")),
         "/healthz" => return Err(unavailable("is not ready")),
-        "/pods" => {
-            let pods = state
-                .pods_on(name)
-                .filter_map(|pod| state.object(Kind::Pod, &pod.metadata.key()));
-            let items: Value = pods.map(|pod| skep_server_rest::document(pod)).collect();
-            return Ok(document(
-                &json!({ "apiVersion": "v1", "kind": "PodList", "metadata": {}, "items": items }),
+        "/pods" => return Ok(pod_list(&state, state.pods_on(name))),
+        "/runningpods" => {
+            return Ok(pod_list(
+                &state,
+                state.pods_on(name).filter(|pod| has_running_container(pod)),
             ));
         }
         // As a kubelet with `enableSystemLogHandler: false`.
@@ -121,6 +120,21 @@ pub(crate) fn serve(usage: &Usage, name: &str, path: &str) -> Result<Response, A
     out.finish()
         .map_err(|error| ApiError::internal(error.to_string()))?;
     Ok(whole(prometheus::CONTENT_TYPE, page))
+}
+
+fn has_running_container(pod: &Pod) -> bool {
+    let status = &pod.status;
+    let mut containers = status
+        .init_container_statuses
+        .iter()
+        .chain(&status.container_statuses);
+    containers.any(|container| container.state.running.is_some())
+}
+
+fn pod_list<'a>(state: &State, pods: impl Iterator<Item = &'a Pod>) -> Response {
+    let pods = pods.filter_map(|pod| state.object(Kind::Pod, &pod.metadata.key()));
+    let items: Value = pods.map(|pod| skep_server_rest::document(pod)).collect();
+    document(&json!({ "apiVersion": "v1", "kind": "PodList", "metadata": {}, "items": items }))
 }
 
 fn document(document: &Value) -> Response {
