@@ -42,6 +42,11 @@
 - {name: PUT of a new role, send: PUT /apis/rbac.authorization.k8s.io/v1/namespaces/default/roles/new, body: {metadata: {name: new}}}
 - {name: an event of a role, send: POST /api/v1/namespaces/default/events, body: {metadata: {name: 'shop:reader.1'}, type: Error, involvedObject: {namespace: default}}}
 
+- {name: a limit range, send: POST /api/v1/namespaces/default/limitranges, body: {metadata: {name: small}, spec: {limits: [{type: Container, max: {cpu: '1'}}]}}}
+- {name: a pod beyond it, send: 'POST /api/v1/namespaces/default/pods?dryRun=All', until: 403, says: 'forbidden: maximum cpu usage per Container is 1, but limit is 2',
+  body: {metadata: {name: large}, spec: {containers: [{name: a, image: 'a:1', resources: {limits: {cpu: '2'}}}]}}}
+- {name: the end of the limit range, send: DELETE /api/v1/namespaces/default/limitranges/small}
+
 - {name: a namespace, send: POST /api/v1/namespaces, body: {metadata: {name: ending}, spec: {finalizers: [example.com/hold]}}}
 - {name: its deletion, send: DELETE /api/v1/namespaces/ending}
 - {name: creation in it, send: 'POST /api/v1/namespaces/ending/configmaps?dryRun=All', until: 403, says: because it is being terminated, body: {metadata: {name: a}}}

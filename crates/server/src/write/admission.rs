@@ -78,7 +78,15 @@ pub(super) fn not_admitted(kind: Kind, key: ObjectKey, causes: Vec<FieldError>) 
     if !skep_admission::forbids(&causes) {
         return invalid(Some(kind), key, causes);
     }
-    let causes: Vec<String> = causes.iter().map(ToString::to_string).collect();
+    // Clients search a pod's refusal for Kubernetes' words right after `forbidden: `.
+    let describe = |cause: &FieldError| {
+        if kind == Kind::Pod && !cause.field.is_empty() {
+            format!("{} [{}]", cause.message, cause.field)
+        } else {
+            cause.to_string()
+        }
+    };
+    let causes: Vec<String> = causes.iter().map(describe).collect();
     Failure::Forbidden(kind, key, causes.join("; "))
 }
 
