@@ -15,6 +15,7 @@ use skep_agent_runtime::{ContainerId, ContainerSpec, Mount, NetworkMode, PortMap
 
 use super::{
     error, images,
+    lost_exits::STOP_TIMEOUT_MIN,
     resources::{CPU_PERIOD, memory, quota},
     stack_networks, storage,
     warnings::Warnings,
@@ -88,7 +89,9 @@ fn body(spec: &ContainerSpec) -> ContainerCreateBody {
         working_dir: text(&spec.working_dir),
         stop_signal: text(&spec.stop_signal),
         // The engine multiplies it to nanoseconds.
-        stop_timeout: spec.grace_seconds.map(|seconds| seconds.min(i32::MAX.into())),
+        stop_timeout: spec
+            .grace_seconds
+            .map(|seconds| seconds.clamp(STOP_TIMEOUT_MIN.into(), i32::MAX.into())),
         // Disables the image's own health check: pods have probes.
         healthcheck: Some(HealthConfig {
             test: Some(vec!["NONE".to_owned()]),

@@ -18,6 +18,7 @@ mod import;
 mod kill_guard;
 mod lifecycle;
 mod logs;
+mod lost_exits;
 mod network;
 mod processes;
 mod resources;
@@ -31,7 +32,7 @@ mod warnings;
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::PathBuf,
-    time::Duration,
+    time::{Duration, SystemTime},
 };
 
 use async_trait::async_trait;
@@ -60,6 +61,7 @@ pub struct Docker {
     paused: std::sync::Mutex<BTreeSet<String>>,
     /// The engine's data directory, as last reported.
     root: std::sync::Mutex<Option<PathBuf>>,
+    kills: lost_exits::Kills,
     warnings: warnings::Warnings,
 }
 
@@ -81,6 +83,7 @@ impl Docker {
             holder_image: Mutex::new(()),
             paused: std::sync::Mutex::default(),
             root: std::sync::Mutex::default(),
+            kills: lost_exits::Kills::default(),
             warnings: warnings::Warnings::default(),
         }
     }
@@ -196,11 +199,17 @@ impl Runtime for Docker {
     }
 
     async fn stop(&self, id: &str, grace: Duration) -> Result<(), RuntimeError> {
-        lifecycle::stop(&self.client().await?, id, grace).await
+        let client = self.client().await?;
+        if grace.is_zero() {
+            self.kills.record(id, SystemTime::now());
+        }
+        lifecycle::stop(&client, id, grace).await
     }
 
     async fn remove(&self, id: &str) -> Result<(), RuntimeError> {
-        lifecycle::remove(&self.client().await?, id).await
+        lifecycle::remove(&self.client().await?, id).await?;
+        self.kills.forget(id);
+        Ok(())
     }
 
     async fn set_cpus(&self, id: &str, cpus: &str) -> Result<(), RuntimeError> {
@@ -237,7 +246,8 @@ impl Runtime for Docker {
     }
 
     async fn container(&self, id: &str) -> Result<Option<Container>, RuntimeError> {
-        lifecycle::find(&self.client().await?, id).await
+        let found = lifecycle::find(&self.client().await?, id).await?;
+        Ok(found.map(|container| self.kills.correct(container)))
     }
 
     async fn containers(&self, labels: &BTreeMap<String, String>) -> Result<Vec<Container>, RuntimeError> {
@@ -249,7 +259,11 @@ impl Runtime for Docker {
         labels: &BTreeMap<String, String>,
         known: &BTreeMap<ContainerId, Container>,
     ) -> Result<Vec<Container>, RuntimeError> {
-        lifecycle::list(&self.client().await?, &convert::label_filters(labels), known).await
+        let found = lifecycle::list(&self.client().await?, &convert::label_filters(labels), known).await?;
+        Ok(found
+            .into_iter()
+            .map(|container| self.kills.correct(container))
+            .collect())
     }
 
     async fn labelled(&self, label: &str) -> Result<Vec<Container>, RuntimeError> {

@@ -67,13 +67,19 @@ async fn entry_point_command_variables_and_directory_reach_the_process() {
 #[tokio::test]
 async fn the_engine_knows_the_time_to_end_and_runs_no_check_of_its_own() {
     let engine = Engine::new().await;
-    let spec = ContainerSpec {
-        grace_seconds: Some(120),
-        ..engine.script("true")
-    };
-    let id = engine.docker.create(&spec).await.expect("it is made");
-    let format = "{{.Config.StopTimeout}} {{json .Config.Healthcheck.Test}}";
-    assert_eq!(docker(&["inspect", "-f", format, &id]), "120 [\"NONE\"]\n");
+    for (grace, expected) in [(120, 120), (1, 10)] {
+        let spec = ContainerSpec {
+            grace_seconds: Some(grace),
+            ..engine.script("true")
+        };
+        let id = engine.docker.create(&spec).await.expect("it is made");
+        let format = "{{.Config.StopTimeout}} {{json .Config.Healthcheck.Test}}";
+        assert_eq!(
+            docker(&["inspect", "-f", format, &id]),
+            format!("{expected} [\"NONE\"]\n")
+        );
+        engine.docker.remove(&id).await.expect("it is removed");
+    }
 }
 
 #[tokio::test]

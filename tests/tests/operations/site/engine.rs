@@ -129,6 +129,7 @@ fn a_container_whose_end_docker_has_missed_is_restarted() {
     deploy(&site, "default", "second", 1, "");
     site.ok(1, "pkill -9 -x containerd");
     site.until(1, "skep get pods | grep -E '^first.* 1/1 +Running +1'");
+    assert_contains(&site.ok(1, "skep get pods -l app=first -o yaml"), "exitCode: 137");
     site.ok(
         1,
         "skep exec deployment/first -- id; skep get pods | grep -E '^second.* 1/1 +Running +0'",
