@@ -2,7 +2,7 @@
 
 use http::{
     HeaderMap, HeaderName, StatusCode,
-    header::{ACCEPT, ACCEPT_ENCODING},
+    header::{ACCEPT, ACCEPT_ENCODING, USER_AGENT},
 };
 
 use crate::{
@@ -137,6 +137,13 @@ pub(crate) fn negotiate(
             let message = format!("Accept: this answer is only available as {}", offered.join(", "));
             ApiError::new(StatusCode::NOT_ACCEPTABLE, message)
         })
+}
+
+/// True for the official Java client, which since version 20 refuses an object with a field that it does not know.
+pub(crate) fn refuses_extensions(headers: &HeaderMap) -> bool {
+    headers
+        .get(USER_AGENT)
+        .is_some_and(|agent| agent.as_bytes().starts_with(b"Kubernetes Java Client/"))
 }
 
 pub(crate) fn accepts_gzip(headers: &HeaderMap) -> bool {

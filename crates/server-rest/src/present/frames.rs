@@ -64,8 +64,8 @@ impl Presenter {
 
     pub(crate) fn change_frame(&self, change: &Change) -> Result<Bytes> {
         let encode = || self.object_frame(change.r#type, &change.object());
-        // Rows contain ages.
-        if matches!(self.form, Form::Table(_)) {
+        // Rows contain ages, and cached frames have all fields.
+        if matches!(self.form, Form::Table(_)) || self.hides_extensions {
             return encode();
         }
         let key = (

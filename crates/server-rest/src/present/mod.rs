@@ -44,6 +44,8 @@ pub(crate) struct Presenter {
     has_sent_columns: AtomicBool,
     include: Include,
     gzip: bool,
+    /// The fields that skep adds to Kubernetes' kinds are left out.
+    hides_extensions: bool,
 }
 
 impl Presenter {
@@ -76,6 +78,7 @@ impl Presenter {
                 .then(|| call.backend.table(call.selection().kind, &call.resource.version)),
             has_sent_columns: AtomicBool::new(false),
             include: Include::parse(&call.query)?,
+            hides_extensions: media::refuses_extensions(&call.head.headers),
             gzip: media::accepts_gzip(&call.head.headers),
         })
     }
@@ -101,6 +104,11 @@ impl Presenter {
         match (&self.table, self.form) {
             (Some(table), _) => Item::Value(self.table_of(state, table, object)),
             (None, Form::Metadata(_)) => Item::metadata(&self.api_version, object),
+            (None, _) if self.hides_extensions => {
+                let mut document = Item::whole(state, &self.resource, object).to_value();
+                protobuf::remove_extensions(&mut document);
+                Item::Value(document)
+            }
             (None, _) => Item::whole(state, &self.resource, object),
         }
     }

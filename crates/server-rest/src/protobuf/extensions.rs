@@ -15,6 +15,33 @@ pub fn restore_extensions(update: &mut Value, stored: &Value) {
     }
 }
 
+/// Removes the fields that Kubernetes' version of the document's kind lacks. Other kinds stay as they are.
+pub fn remove_extensions(document: &mut Value) {
+    let text = |name| document.get(name).and_then(Value::as_str).unwrap_or_default();
+    if let Some(message) = Message::of_kind(text("apiVersion"), text("kind")) {
+        remove(message, document, &["apiVersion", "kind"]);
+    }
+}
+
+fn remove(message: &'static Message, value: &mut Value, kept: &[&str]) {
+    match value {
+        Value::Array(items) => items.iter_mut().for_each(|item| remove(message, item, kept)),
+        Value::Object(fields) => fields.retain(|name, value| {
+            let Some(field) = message.field(name) else {
+                return kept.contains(&name.as_str());
+            };
+            if let Some(inner) = field.r#type.message()
+                && !inner.is_union()
+                && field.label != Label::Map
+            {
+                remove(inner, value, &[]);
+            }
+            true
+        }),
+        _ => {}
+    }
+}
+
 fn restore(message: &'static Message, update: &mut Value, stored: &Value) {
     let (Value::Object(update), Value::Object(stored)) = (update, stored) else {
         return;

@@ -13,7 +13,7 @@ use prost::Message as _;
 use serde::Serialize;
 use serde_json::{Map, Value};
 
-pub use self::extensions::restore_extensions;
+pub use self::extensions::{remove_extensions, restore_extensions};
 use self::{
     table::Message,
     wire::{Open, Writer},

@@ -6,7 +6,12 @@ use skep_proto::request::{Create, Patch, PatchType, Subresource, Target, Update,
 
 use super::{converted, input, read, undecodable};
 use crate::{
-    Response, Result, body, call::Call, media::Encoding, present::Presenter, protobuf, query::refuse,
+    Response, Result, body,
+    call::Call,
+    media::{Encoding, refuses_extensions},
+    present::Presenter,
+    protobuf,
+    query::refuse,
     response,
 };
 
@@ -39,7 +44,8 @@ pub(crate) async fn update(call: &Call, kind: Kind) -> Result<Response> {
     let (mut document, duplicates) = input::document(call)?;
     let options = input::options(call)?;
     let is_own_type = call.resource.alias.is_none() && call.part() != Some(Subresource::Scale);
-    if is_own_type && body::encoding(&call.head.headers)? == Encoding::Protobuf {
+    let headers = &call.head.headers;
+    if is_own_type && (body::encoding(headers)? == Encoding::Protobuf || refuses_extensions(headers)) {
         protobuf::restore_extensions(&mut document, &read::stored(call, None).await?.to_value());
     }
     let target = target(call, kind);

@@ -6,7 +6,9 @@ use expect_test::expect;
 use proptest::{prelude::*, strategy::ValueTree, test_runner::TestRunner};
 use serde_json::{Value, json};
 use skep_api::{Kind, Object, convert};
-use skep_server_rest::protobuf::{DecodeError, decode, encode, restore_extensions, supports};
+use skep_server_rest::protobuf::{
+    DecodeError, decode, encode, remove_extensions, restore_extensions, supports,
+};
 
 use crate::arbitrary::objects;
 
@@ -79,6 +81,18 @@ fn any_object_is_the_same_as_json_grpc_and_protobuf() {
         }
     }
     assert_eq!(changed, BTreeSet::new());
+}
+
+#[test]
+fn the_fields_that_skep_adds_are_removed_at_any_depth_and_restored() {
+    let node = |status| json!({"apiVersion": "v1", "kind": "Node", "metadata": {"labels": {"a": "b"}}, "status": status});
+    let stored =
+        node(json!({"storageDrivers": ["x"], "conditions": [{"type": "Ready", "observedGeneration": 2}]}));
+    let mut shown = stored.clone();
+    remove_extensions(&mut shown);
+    assert_eq!(shown, node(json!({"conditions": [{"type": "Ready"}]})));
+    restore_extensions(&mut shown, &stored);
+    assert_eq!(shown, stored);
 }
 
 #[test]
