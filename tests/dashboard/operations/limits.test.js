@@ -49,6 +49,12 @@ function upload(text, path = "compose.yaml") {
   return { deployStack: { app, files: { [path]: btoa(text) }, policy } };
 }
 
+/** Deploys a stack of one service. @param {string} name @param {object} service */
+function deployService(name, service) {
+  const files = { "compose.yaml": btoa(compose(service)) };
+  return run({ deployStack: { app: { namespace: name, name }, files, policy: { ...policy, dryRun: false } } });
+}
+
 it("reads no file and no variable of the server", async () => {
   const directory = directoryWith({ variables: "A=1", "compose.yaml": compose({}) });
   for (const open of [directory, dirname(directory)]) chmodSync(open, 0o755);
@@ -121,6 +127,15 @@ it("puts no empty directory in the place of a copied file", async () => {
   };
   assert.equal((await deploy("./motd")).phase, "Succeeded");
   assert.match((await deploy("./missing")).output, /would become an empty directory/);
+});
+
+it("stops no service for an image that cannot be pulled", async () => {
+  await createNamespace("typo");
+  assert.equal((await deployService("typo", {})).phase, "Succeeded");
+  const job = await deployService("typo", { image: "127.0.0.1:1/typo" });
+  assert.equal(job.phase, "Failed");
+  assert.match(job.output, /nothing was deployed: image 127.0.0.1:1\/typo/);
+  assert.equal(await skep("get pods -n typo -o jsonpath={.items[*].spec.containers[0].image}"), BUSYBOX);
 });
 
 it("runs three actions of a user at a time, each once and under its own uid, until they are cancelled", async () => {

@@ -152,25 +152,23 @@ impl Pinning<'_> {
         Ok(Meanings { pins, is_pulled })
     }
 
-    /// True if a service that runs would be stopped for an image that its node lacks. Of several nodes, another may have it.
+    /// True if a service that runs would be stopped for an image that cannot be had.
     async fn causes_outage(&self, tag: &str, users: &[&Container]) -> bool {
         let survey = self.survey;
         let adopts = self.options.adopt && survey.running().iter().any(|former| former.image_id.is_some());
-        let is_replaced = |user: &&Container| {
-            self.tags
-                .deployed
-                .find(&user.name)
-                .is_some_and(|service| service.image() != tag)
-        };
-        let replaces = survey.scope.requires_images
-            && survey.site.surroundings.has_one_node
-            && users.iter().any(is_replaced);
-        (adopts || replaces)
-            && self
-                .tags
-                .look_up(tag, ImageLookup::Present)
-                .await
-                .is_ok_and(|pins| pins.is_empty())
+        let services = users
+            .iter()
+            .filter_map(|user| self.tags.deployed.find(&user.name));
+        let replaced = Vec::from_iter(services.filter(|service| service.image() != tag));
+        let replaces = survey.scope.requires_images && !replaced.is_empty();
+        if !adopts && !replaces {
+            return false;
+        }
+        let present = self.tags.look_up(tag, ImageLookup::Present).await;
+        present.is_ok_and(|pins| pins.is_empty())
+            && (adopts
+                || survey.site.surroundings.has_one_node
+                || !self.tags.is_available_elsewhere(tag, &replaced).await)
     }
 
     /// The image that a service has had so far, under skep or under Compose.

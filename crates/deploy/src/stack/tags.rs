@@ -1,6 +1,6 @@
 //! Asks nodes which images the tags of a stack mean, and has them pull. The client needs no engine for that.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use anyhow::Context as _;
 use futures::future::join_all;
@@ -9,7 +9,10 @@ use skep_client::{errors, stream};
 use skep_image_registry::{Reference, pull_credentials};
 use skep_proto::{ImageLookup, ImageQuery, RegistryLogin, exec_input::Input};
 
-use super::{Services, status::Service};
+use super::{Services, local_node::visible_nodes, status::Service};
+
+/// The most nodes that are searched for an image at once.
+const SEARCH_BATCH: usize = 16;
 
 pub(super) struct Tags<'a> {
     pub deployed: &'a Services<'a>,
@@ -28,6 +31,28 @@ impl Tags<'_> {
             answers.retain(Result::is_ok);
         }
         answers.into_iter().filter_map(Result::transpose).collect()
+    }
+
+    /// True if a node that the user can see has the image, or if one that runs these services can pull it.
+    pub(super) async fn is_available_elsewhere(&self, image: &str, services: &[&Service]) -> bool {
+        let pods = services.iter().flat_map(|service| &service.pods);
+        let hosts =
+            BTreeSet::from_iter(pods.filter_map(|pod| Some(pod.get::<Pod>()?.spec.node_name.clone())));
+        let visible = visible_nodes(self.deployed.ctx).await.unwrap_or_default();
+        let mut nodes = hosts.clone();
+        nodes.extend(visible.into_iter().map(|node| node.metadata.name));
+        self.any_finds(image, ImageLookup::Present, nodes).await
+            || self.any_finds(image, ImageLookup::Pull, hosts).await
+    }
+
+    async fn any_finds(&self, image: &str, lookup: ImageLookup, nodes: BTreeSet<String>) -> bool {
+        for batch in Vec::from_iter(nodes).chunks(SEARCH_BATCH) {
+            let answers = join_all(batch.iter().map(|node| self.query(image, lookup, node))).await;
+            if answers.iter().any(|answer| matches!(answer, Ok(Some(_)))) {
+                return true;
+            }
+        }
+        false
     }
 
     /// If the node is not ready, or its name is empty, the server chooses one.

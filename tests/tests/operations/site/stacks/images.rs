@@ -112,6 +112,23 @@ fn a_node_keeps_to_its_own_build(site: &Site) {
     site.until(1, "skep events -n own | grep ImageDiffers");
 }
 
+/// The command runs on m1, and the service on m2.
+fn a_new_image_has_to_be_on_some_node(site: &Site) {
+    let image = "127.0.0.1:1/next";
+    let up = format!(
+        "mkdir -p own; cd own
+        echo 'services: {{own: {{image: \"{image}\", deploy: {{placement: {{constraints: [node.hostname == m2]}}}}}}}}' >compose.yaml
+        skep stack up --wait --timeout 60s"
+    );
+    assert_refused(&site.run(1, &up), "nothing was deployed");
+    site.ok(1, "skep stack exec own own sh -c '[ $BUILD = 2 ]'");
+    site.ok(2, &build(image, 4));
+    site.ok(
+        1,
+        &format!("{up}; skep stack -p own exec own sh -c '[ $BUILD = 4 ]'"),
+    );
+}
+
 #[test]
 fn a_user_without_an_engine_updates_an_image_that_a_drain_leaves_as_it_is() {
     let mut site = founded();
@@ -138,6 +155,7 @@ fn a_user_without_an_engine_updates_an_image_that_a_drain_leaves_as_it_is() {
     assert!(join(&mut site, 1, 2, "node"));
     serve_registry(&site, 2);
     a_node_keeps_to_its_own_build(&site);
+    a_new_image_has_to_be_on_some_node(&site);
     site.ok(
         1,
         "skep drain m1 --delete-emptydir-data --timeout 90s; skep uncordon m1",
