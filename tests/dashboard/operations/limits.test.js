@@ -138,6 +138,17 @@ it("stops no service for an image that cannot be pulled", async () => {
   assert.equal(await skep("get pods -n typo -o jsonpath={.items[*].spec.containers[0].image}"), BUSYBOX);
 });
 
+it("fails a deployment that another has replaced while it waited", async () => {
+  await createNamespace("replaced");
+  const stuck = deployService("replaced", { healthcheck: { test: "exit 1", start_period: "1h" } });
+  await skep("wait --for=create deployment/web -n replaced");
+  await skep("wait --for=jsonpath={.status.replicas}=1 deployment/web -n replaced");
+  assert.equal((await deployService("replaced", {})).phase, "Succeeded");
+  const { phase, output } = await stuck;
+  assert.equal(phase, "Failed");
+  assert.match(output, /release 2 of replaced has begun meanwhile/);
+});
+
 it("runs three actions of a user at a time, each once and under its own uid, until they are cancelled", async () => {
   const ids = [randomUUID(), randomUUID(), randomUUID()];
   for (const [index, id] of [...ids, ids[0]].entries()) {

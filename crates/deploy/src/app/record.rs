@@ -231,6 +231,11 @@ impl<'a> Record<'a> {
     /// If another installation has begun meanwhile: what this one does not have is no longer unwanted.
     pub(super) async fn check_is_last(&mut self) -> anyhow::Result<()> {
         self.app = live::get_as(self.ctx, &self.id()).await?;
+        self.check_was_last()
+    }
+
+    /// As [`Self::check_is_last`], by the application as it was last read.
+    fn check_was_last(&self) -> anyhow::Result<()> {
         let last = self.app.spec.releases.last().map_or(0, |release| release.number);
         ensure!(
             self.number == 0 || last == self.number,
@@ -243,6 +248,9 @@ impl<'a> Record<'a> {
 
     /// Records how the release has ended, and deletes the releases beyond the limit. A failure does not count against a release that
     /// has been deployed before.
+    ///
+    /// # Errors
+    /// Also if another release has begun meanwhile: the outcome is then that of the other, which must not be rolled back.
     pub(crate) async fn end(&mut self, failure: Option<&anyhow::Error>) -> anyhow::Result<()> {
         if self.number().is_none() {
             return Ok(());
@@ -256,7 +264,7 @@ impl<'a> Record<'a> {
         conclude(&mut after, number, cause.as_deref());
         let surplus = Vec::from_iter(surplus(&after).into_iter().cloned());
         if after == self.app.spec && surplus.is_empty() {
-            return Ok(());
+            return self.check_was_last();
         }
         for release in &surplus {
             store::delete(self.ctx, &self.app, release).await?;
@@ -266,7 +274,8 @@ impl<'a> Record<'a> {
             spec.releases
                 .retain(|release| surplus.iter().all(|old| old.number != release.number));
         })
-        .await
+        .await?;
+        self.check_was_last()
     }
 
     async fn change_release(&mut self, change: impl Fn(&mut ApplicationRelease)) -> anyhow::Result<()> {
