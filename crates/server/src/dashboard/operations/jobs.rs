@@ -92,7 +92,7 @@ impl Jobs {
         let jobs = self.0.locked();
         let found = jobs.iter().find(|job| job.id == id && job.belongs_to(user));
         found.cloned().ok_or_else(|| {
-            let message = "this server does not know the operation, and may have restarted: check its outcome, and repeat it if necessary";
+            let message = "this server does not know the operation: it has restarted, or another server runs the operation; check the outcome before you repeat it";
             ApiError::new(StatusCode::NOT_FOUND, message.to_owned())
         })
     }
