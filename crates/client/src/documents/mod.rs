@@ -43,8 +43,26 @@ pub async fn resolve(ctx: &Context, files: Vec<(String, Vec<Value>)>) -> (Vec<Do
         }
         errors.extend(foreign::errors(&origin, &unknown));
     }
-    documents.sort_by_key(|document| document.id.kind);
+    sort_for_creation(&mut documents);
     (documents, errors)
+}
+
+/// Sorts by kind. Mutating policies move ahead of the pods that they are to change, unless their parameters come after those.
+fn sort_for_creation(documents: &mut [Document]) {
+    let is_late = |kind: &Value| {
+        documents
+            .iter()
+            .any(|one| one.id.kind >= Kind::Pod && one.value["kind"] == *kind)
+    };
+    let has_late_parameters = documents
+        .iter()
+        .filter(|document| document.id.kind == Kind::MutatingAdmissionPolicy)
+        .any(|policy| is_late(&policy.value["spec"]["paramKind"]["kind"]));
+    documents.sort_by_key(|document| match document.id.kind {
+        Kind::MutatingAdmissionPolicy if !has_late_parameters => (Kind::Pod, -2),
+        Kind::MutatingAdmissionPolicyBinding if !has_late_parameters => (Kind::Pod, -1),
+        kind => (kind, 0),
+    });
 }
 
 /// Explains a document whose kind is unknown, or that belongs to another program.
@@ -144,6 +162,26 @@ mod tests {
         document
             .map(|document| document.id.namespace)
             .map_err(|error| format!("{error:#}"))
+    }
+
+    #[test]
+    fn a_mutating_policy_comes_after_its_parameters_and_else_before_pods() {
+        let policy = Kind::MutatingAdmissionPolicy;
+        let binding = Kind::MutatingAdmissionPolicyBinding;
+        let sorted = |parameters: Kind| {
+            let mut documents = [Kind::Pod, binding, policy, parameters].map(|kind| Document {
+                origin: String::new(),
+                id: ResourceId::new(kind, "", "a"),
+                value: json!({ "kind": kind.as_str(), "spec": { "paramKind": { "kind": parameters.as_str() } } }),
+            });
+            sort_for_creation(&mut documents);
+            documents.map(|document| document.id.kind)
+        };
+        assert_eq!(
+            sorted(Kind::ConfigMap),
+            [Kind::ConfigMap, policy, binding, Kind::Pod]
+        );
+        assert_eq!(sorted(Kind::Ingress), [Kind::Pod, Kind::Ingress, policy, binding]);
     }
 
     #[test]
