@@ -1,6 +1,7 @@
 //! Which saved objects a restore creates, in which order, and without which fields. Pure.
 
 mod document;
+mod references;
 
 use std::collections::BTreeSet;
 
@@ -55,6 +56,24 @@ const FIRST: [&str; 13] = [
     "PersistentVolumeClaim",
 ];
 
+/// In the order of creation, stands for the bindings of policies that mutate only pods.
+const POD_MUTATION: &str = "pod mutation";
+
+/// Kinds that have to be there when controllers create pods. Saved pods have been mutated already, and so precede the bindings.
+const BEFORE_CONTROLLERS: [&str; 11] = [
+    "Service",
+    "NetworkPolicy",
+    "EgressPolicy",
+    "LimitRange",
+    "ClusterRole",
+    "ClusterRoleBinding",
+    "Role",
+    "RoleBinding",
+    "Pod",
+    "MutatingAdmissionPolicy",
+    POD_MUTATION,
+];
+
 /// Kinds that could refuse the others, or depend on pods that do not run yet.
 const LAST: [&str; 6] = [
     "ResourceQuota",
@@ -85,9 +104,20 @@ pub struct Restored<'a> {
     pub document: Value,
     /// As the backup has it.
     pub saved: &'a Value,
+    /// True for the binding of a policy that mutates only pods.
+    mutates_pods: bool,
 }
 
 impl Restored<'_> {
+    /// An object that the backup lacks.
+    pub fn unsaved(document: Value) -> Self {
+        Self {
+            document,
+            saved: &Value::Null,
+            mutates_pods: false,
+        }
+    }
+
     /// Its uid in the old cluster.
     pub fn uid(&self) -> &str {
         text(&self.saved["metadata"]["uid"])
@@ -105,11 +135,20 @@ impl Restored<'_> {
 
     /// A plan is sorted by it.
     pub fn stage(&self) -> Stage {
-        match self.kind() {
+        match self.step() {
             kind if FIRST.contains(&kind) => Stage::Prerequisites,
             kind if LAST.contains(&kind) => Stage::Guards,
             "Application" => Stage::Applications,
             _ => Stage::Workloads,
+        }
+    }
+
+    /// Its entry in the order of creation.
+    fn step(&self) -> &str {
+        if self.mutates_pods {
+            POD_MUTATION
+        } else {
+            self.kind()
         }
     }
 
@@ -133,7 +172,7 @@ pub fn plan<'a>(saved: &'a [Value], namespace: Option<&str>, renewed: &BTreeSet<
     let used: BTreeSet<(&str, &str)> = inside()
         .map(|object| (group(object), text(&object["kind"])))
         .collect();
-    let classes: BTreeSet<(&str, &str)> = inside().flat_map(classes).collect();
+    let classes: BTreeSet<(&str, &str)> = inside().flat_map(references::classes).collect();
     let is_needed = |object: &Value| match own_kind(object) {
         "Namespace" => Some(name(object)) == namespace,
         "CustomResourceDefinition" => used.contains(&defined_kind(object)),
@@ -157,7 +196,7 @@ pub fn plan<'a>(saved: &'a [Value], namespace: Option<&str>, renewed: &BTreeSet<
         );
         remove(&mut class.document, "", &["globalDefault"]);
     }
-    plan.sort_by_key(|object| rank(own_kind(&object.document)));
+    plan.sort_by_key(|object| rank(object.step()));
     plan
 }
 
@@ -188,28 +227,6 @@ fn defines_built_in(definition: &Value) -> bool {
     CustomResourceDefinition::built_in_named(group, kind, plural).is_some()
 }
 
-/// The kinds and names of the classes that a claim, a pod or a workload names.
-fn classes(object: &Value) -> impl Iterator<Item = (&str, &str)> {
-    let spec = &object["spec"];
-    let templates = spec["volumeClaimTemplates"].as_array().into_iter().flatten();
-    let specs = [
-        spec,
-        &spec["template"]["spec"],
-        &spec["jobTemplate"]["spec"]["template"]["spec"],
-    ];
-    specs
-        .into_iter()
-        .chain(templates.map(|claim| &claim["spec"]))
-        .flat_map(|spec| {
-            [
-                ("StorageClass", "storageClassName"),
-                ("PriorityClass", "priorityClassName"),
-                ("RuntimeClass", "runtimeClassName"),
-            ]
-            .map(|(kind, field)| (kind, text(&spec[field])))
-        })
-}
-
 /// Facts about other objects that decide on one.
 struct Index<'a> {
     /// Names of the volumes that are provisioned anew.
@@ -218,6 +235,7 @@ struct Index<'a> {
     selecting: BTreeSet<(&'a str, &'a str)>,
     /// Namespaces and names of the claims that pods go on with, also after their deletion.
     mounted: BTreeSet<(&'a str, &'a str)>,
+    pod_policies: BTreeSet<&'a str>,
     deleted_namespaces: BTreeSet<&'a str>,
     /// Groups and kinds whose definition was being deleted.
     deleted_kinds: BTreeSet<(&'a str, &'a str)>,
@@ -241,6 +259,7 @@ impl<'a> Index<'a> {
             deleted_namespaces: deleted_namespaces(saved),
             deleted_kinds: deleted_kinds.collect(),
             mounted: mounted.collect(),
+            pod_policies: references::pod_policies(saved).collect(),
             renewed,
             selecting: selecting.map(key).collect(),
         }
@@ -282,7 +301,13 @@ impl<'a> Index<'a> {
             &mut document,
             self.renewed.contains(text(&saved["spec"]["volumeName"])),
         );
-        let mut restored = Restored { document, saved };
+        let policy = text(&saved["spec"]["policyName"]);
+        let mut restored = Restored {
+            document,
+            saved,
+            mutates_pods: own_kind(saved) == "MutatingAdmissionPolicyBinding"
+                && self.pod_policies.contains(policy),
+        };
         if restored.is_finished_job() {
             restored.document["spec"]["suspend"] = true.into();
         }
@@ -354,12 +379,11 @@ fn forget_assignments(document: &mut Value, gets_new_volume: bool) {
     }
 }
 
-/// Services come before pods, which get their addresses as variables.
 fn rank(kind: &str) -> usize {
     let order = || {
         FIRST
             .iter()
-            .chain(&["Service"])
+            .chain(&BEFORE_CONTROLLERS)
             .chain(&REVISIONS)
             .chain(&["*", "Application"])
             .chain(&LAST)

@@ -133,6 +133,56 @@ fn the_objects_of_a_built_in_kind_outlive_its_definition() {
     assert_eq!(names(&saved, None), ["web"]);
 }
 
+#[test]
+fn a_namespace_brings_the_classes_of_its_volumes_and_devices() {
+    let claim = json!({"spec": {"volumeAttributesClassName": "gold"}});
+    let volume = json!({"ephemeral": {"volumeClaimTemplate": {"spec": {"storageClassName": "scratch"}}}});
+    let devices = json!({"spec": {"devices": {"requests": [{"exactly": {"deviceClassName": "gpu"}}]}}});
+    let saved = [
+        object("storage.k8s.io/v1", "StorageClass", "scratch", json!({})),
+        object("storage.k8s.io/v1", "VolumeAttributesClass", "gold", json!({})),
+        object("storage.k8s.io/v1", "VolumeAttributesClass", "unused", json!({})),
+        object("resource.k8s.io/v1", "DeviceClass", "gpu", json!({})),
+        object(
+            "resource.k8s.io/v1",
+            "ResourceClaimTemplate",
+            "shop/card",
+            json!({"spec": devices}),
+        ),
+        object("v1", "PersistentVolumeClaim", "shop/data", claim),
+        object("v1", "Pod", "shop/web", json!({"spec": {"volumes": [volume]}})),
+    ];
+    assert_eq!(
+        names(&saved, Some("shop")),
+        ["scratch", "gold", "data", "web", "gpu", "card"]
+    );
+}
+
+#[test]
+fn new_pods_are_mutated_and_saved_objects_are_not() {
+    let mut saved = vec![
+        object("apps/v1", "ReplicaSet", "shop/set", json!({})),
+        object("v1", "Pod", "shop/bare", json!({})),
+        object("v1", "LimitRange", "shop/limits", json!({})),
+    ];
+    for resource in ["replicasets", "pods"] {
+        let version = "admissionregistration.k8s.io/v1";
+        let policy = json!({"spec": {"matchConstraints": {"resourceRules": [{"resources": [resource]}]}}});
+        let binding = json!({"spec": {"policyName": resource}});
+        saved.push(object(version, "MutatingAdmissionPolicy", resource, policy));
+        saved.push(object(
+            version,
+            "MutatingAdmissionPolicyBinding",
+            &format!("bind-{resource}"),
+            binding,
+        ));
+    }
+    assert_eq!(
+        names(&saved, None).join(" "),
+        "limits bare replicasets pods bind-pods set bind-replicasets"
+    );
+}
+
 fn names<'a>(saved: &'a [Value], namespace: Option<&str>) -> Vec<&'a str> {
     let plan = plan(saved, namespace, &BTreeSet::new());
     plan.iter().map(|one| name(one.saved)).collect()

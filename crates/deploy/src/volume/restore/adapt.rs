@@ -150,10 +150,7 @@ pub(super) async fn to_cluster(
                         restore.options.class.is_none(),
                         "--class: there is no storage class {class}: see `skep get storageclasses`"
                     );
-                    added.push(Restored {
-                        document: class_of(volume, &class, document),
-                        saved: &Value::Null,
-                    });
+                    added.push(Restored::unsaved(class_of(volume, &class, document)));
                 }
                 wanted.insert(class.clone());
             }
@@ -236,10 +233,7 @@ mod tests {
         };
         let pruned = dropped_since(&spec(saved), &spec(now));
         let objects = [deployment("old", 1).object(), config_map("settings").object()];
-        let objects = objects.map(|object| Restored {
-            document: object.to_value(),
-            saved: &Value::Null,
-        });
+        let objects = objects.map(|object| Restored::unsaved(object.to_value()));
         objects
             .iter()
             .filter(|object| is_left_out(object, &pruned))
