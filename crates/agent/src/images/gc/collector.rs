@@ -19,7 +19,7 @@ use super::{
     policy::{Uses, bytes_to_free, choose},
     pulled::key_of,
 };
-use crate::engine::EngineState;
+use crate::{engine::EngineState, images::pins};
 
 const EVERY: Duration = Duration::from_secs(300);
 
@@ -96,7 +96,9 @@ impl Collector {
         self.uses.observe(&images, &used, now);
         let pulled = Arc::clone(&handles.images.pulled);
         let engine = engine.to_owned();
+        let data_dir = handles.config.data_dir.clone();
         let mut ours = blocking(move || {
+            pins::prune(&data_dir, &images);
             pulled.keep_only(&engine, &images);
             pulled.ours(&engine, &images)
         })
