@@ -1,11 +1,15 @@
 //! Tests of the whole agent on an engine that lacks something.
 
 use serde_json::json;
-use skep_agent_runtime::EngineInfo;
-use skep_api::{Node, node_limits::Limit};
+use skep_agent_runtime::{Container, EngineInfo, RunState};
+use skep_api::{
+    Node,
+    node_limits::Limit,
+    stack::{ENGINE_SOCKET, NETWORK_OPTIONS},
+};
 
 use super::{
-    scene::{Scene, is_ready, pod, scene, uid},
+    scene::{Agent, Scene, is_ready, node, pod, scene, uid, until},
     server::Reports,
 };
 
@@ -94,4 +98,41 @@ async fn a_node_is_not_ready_while_its_engine_is_unsupported() {
     scene.runtime.restart_with(EngineInfo::default());
     server.until("the node is ready", is_node_ready).await;
     scene.agent.stop().await;
+}
+
+#[tokio::test]
+async fn a_container_that_may_lack_one_of_its_networks_is_created_again() {
+    for (networks, creations) in [
+        (json!([{"name": "a"}]), 1),
+        (json!([{"name": "a"}, {"name": "b"}]), 2),
+    ] {
+        let mut web = pod("web");
+        let options = json!({"engineNetworks": networks}).to_string();
+        web.metadata
+            .annotations
+            .insert(NETWORK_OPTIONS.to_owned(), options);
+        web.spec.volumes =
+            serde_json::from_value(json!([{"name": "engine", "hostPath": {"path": ENGINE_SOCKET}}])).unwrap();
+        let scene = scene(&[web.clone().into()]).await;
+        scene.server.status(&uid("web"), "it is ready", is_ready).await;
+        scene.agent.stop().await;
+        // As if the agent had ended before the start.
+        let container = scene.runtime.all().remove(0);
+        scene.runtime.put(Container {
+            state: RunState::Created,
+            pid: 0,
+            ..container
+        });
+
+        let agent = Agent::start(&scene.dir, &scene.runtime);
+        scene
+            .server
+            .until("a second session stands", |reports| reports.sessions == 2)
+            .await;
+        scene.server.snapshot(&[node(), web.into()]).await;
+        until("it runs", || scene.runtime.running().len() == 1).await;
+        assert_eq!(scene.runtime.calls().0, creations);
+        assert_eq!(scene.runtime.all().len(), 1);
+        agent.stop().await;
+    }
 }
