@@ -52,14 +52,8 @@ impl Site {
             fs::create_dir_all(dir.path().join(name)).expect("a writable directory");
         }
         let helm = Path::new(env!("CARGO_MANIFEST_DIR")).join("../target/clients/bin/helm-4");
-        // No symlinks: the repository may be in a directory that the machines cover with their own.
-        for (program, name) in [(skep_binary(), "bin/skep"), (helm, "bin/helm")] {
-            let program = program.canonicalize().expect("it is installed");
-            let copy = dir.path().join(name);
-            fs::hard_link(&program, &copy)
-                .or_else(|_| fs::copy(&program, &copy).map(drop))
-                .expect("room for a copy");
-        }
+        place(&skep_binary(), &dir.path().join("bin/skep"));
+        place(&helm, &dir.path().join("bin/helm"));
         Engine::shared().docker_lines(&[
             "save",
             "-o",
@@ -73,6 +67,14 @@ impl Site {
             dir,
             script: RefCell::default(),
         }
+    }
+
+    /// Replaces the program `skep` of all machines. Daemons keep theirs until they restart.
+    pub fn install(&self, program: &Path) {
+        self.note(&format!("install {}", program.display()));
+        let installed = self.dir.path().join("bin/skep");
+        fs::remove_file(&installed).expect("it is installed");
+        place(program, &installed);
     }
 
     /// Switches a machine on, with its disk as it was left, and waits for its engine.
@@ -153,12 +155,18 @@ impl Site {
 
     /// Starts a line of `skep up` in the background, and waits for its agent's first attempt. False if skep has ended.
     pub fn up(&self, machine: u8, line: &str) -> bool {
-        self.ok(machine, &format!("rm -f /run/ended; : >/srv/skep.log; setsid sh -c '{}; touch /run/ended' >>/srv/skep.log 2>&1 &", line.trim()));
+        self.ok(machine, &format!("rm -f /run/ended; : >/srv/skep.log; setsid sh -c 'echo $$ >/run/shell.pid; {}; touch /run/ended' >>/srv/skep.log 2>&1 &", line.trim()));
         self.until(
             machine,
             "[ -e /run/ended ] || grep -qE 'session with the server established|node cannot start' /srv/skep.log",
         );
         self.query(machine, "[ -e /run/ended ]").code != 0
+    }
+
+    /// Ends the daemon that [`Self::up`] has started.
+    pub fn stop(&self, machine: u8) {
+        self.ok(machine, "kill $(pgrep --parent $(cat /run/shell.pid))");
+        self.until(machine, "[ -e /run/ended ]");
     }
 
     /// Boots a machine, and founds a cluster on it.
@@ -280,4 +288,12 @@ impl Drop for Running {
         let _ = kill(Pid::from_raw(self.init), Signal::SIGKILL);
         drop(self.unshare.0.wait());
     }
+}
+
+/// No symlink: the repository may be in a directory that the machines cover with their own.
+fn place(program: &Path, copy: &Path) {
+    let program = program.canonicalize().expect("it is installed");
+    fs::hard_link(&program, copy)
+        .or_else(|_| fs::copy(&program, copy).map(drop))
+        .expect("room for a copy");
 }

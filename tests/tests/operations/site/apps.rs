@@ -28,6 +28,8 @@ pub(super) struct Release {
     pub renames: u32,
     /// Its container ends at once.
     pub is_broken: bool,
+    /// Its manifest is `recent-api.yaml`, with the kinds and fields of Kubernetes 1.34 to 1.36.
+    pub uses_recent_api: bool,
 }
 
 impl Flavour {
@@ -127,6 +129,20 @@ fn command(release: Release) -> &'static str {
 
 fn manifest(name: &str, release: Release) -> String {
     let Release { version, renames, .. } = release;
+    if release.uses_recent_api {
+        return include_str!("recent-api.yaml")
+            .replace("$NAME", name)
+            .replace("$WORKLOAD", &format!("db{renames}"))
+            .replace("$VERSION", &version.to_string())
+            .replace(
+                "$PROGRAM",
+                if release.is_broken {
+                    "no-such-program"
+                } else {
+                    "busybox"
+                },
+            );
+    }
     format!(
         "apiVersion: v1
 kind: PersistentVolumeClaim

@@ -27,7 +27,10 @@ END
 
 /// A site whose first machine runs a cluster.
 fn founded() -> Site {
-    let mut site = Site::new();
+    found(Site::new())
+}
+
+fn found(mut site: Site) -> Site {
     site.found(1);
     site.ok(1, apps::SERVE_GIT);
     site

@@ -142,6 +142,9 @@ impl Life {
             ));
         }
         if app.state == AppState::Serving {
+            if app.release.uses_recent_api {
+                self.check_recent_api(name)?;
+            }
             let node = query(&format!(
                 "skep get pods -n {name} -o wide | grep -m 1 '^db.*Running' | grep -ow 'm[1-4]'"
             ));
@@ -168,7 +171,7 @@ impl Life {
     }
 
     /// The output of a command, once it succeeds.
-    fn within(&self, command: &str) -> Option<String> {
+    pub(super) fn within(&self, command: &str) -> Option<String> {
         let deadline = Instant::now() + SETTLING;
         eventually(command, 4 * SETTLING, || {
             let outcome = self.site.query(self.workstation(), command);

@@ -7,13 +7,14 @@ mod machines;
 mod model;
 mod operations;
 mod stacks;
+mod versions;
 
 use std::{
     env,
     time::{Duration, Instant},
 };
 
-use skep_tests::SeededRng;
+use skep_tests::{SeededRng, Site};
 
 use self::{
     model::{Life, Violation},
@@ -66,6 +67,33 @@ fn stacks_keep_their_rows_through_each_daily_command() {
     assert!(violations.is_empty(), "{script}\n{violations:#?}");
 }
 
+/// Begins with the program that `SKEP_RELEASED` names, if any.
+#[test]
+fn recent_kinds_and_fields_outlast_upgrades_drains_and_restores() {
+    use Operation as Op;
+    let site = Site::new();
+    let mut steps = vec![(Op::AddNode, [0, 0])];
+    if let Some(program) = env::var_os("SKEP_RELEASED") {
+        site.install(program.as_ref());
+        steps.extend([Op::Install, Op::Upgrade, Op::Remove].map(|operation| (operation, [0, 0])));
+    }
+    steps.extend([
+        (Op::InstallRecentApi, [0, 0]),
+        (Op::Upgrade, [0, 0]),
+        (Op::Move, [0, 1]),
+        (Op::Drain, [1, 0]),
+        (Op::BackUp, [0, 0]),
+        (Op::RemoveAndRestore, [0, 0]),
+    ]);
+    let steps = steps.into_iter().map(|(operation, choices)| Step {
+        operation,
+        choices,
+        killed_after: None,
+    });
+    let (violations, script) = live_on(site, &Vec::from_iter(steps));
+    assert!(violations.is_empty(), "{script}\n{violations:#?}");
+}
+
 #[test]
 fn a_failing_sequence_is_shrunk_to_its_cause() {
     assert_eq!(
@@ -102,7 +130,11 @@ fn draw(rng: &mut SeededRng, count: usize) -> Vec<Step> {
 }
 
 fn live(steps: &[Step]) -> (Vec<Violation>, String) {
-    let mut life = Life::begin();
+    live_on(Site::new(), steps)
+}
+
+fn live_on(site: Site, steps: &[Step]) -> (Vec<Violation>, String) {
+    let mut life = Life::begin(site);
     let mut takes_writes = true;
     for step in steps {
         life.site.note(&format!("{step:?}"));

@@ -7,7 +7,7 @@ use skep_tests::{Outcome, Site, kubernetes::in_repository};
 use super::operations::Step;
 use crate::site::{
     apps::{Flavour, Release},
-    founded,
+    found,
 };
 
 pub(super) struct Life {
@@ -73,11 +73,12 @@ pub(super) enum Promise {
     GoodBackupsRestore,
     MajorityTakesWrites,
     TroubleIsNotGreen,
+    UpgradesKeepPods,
 }
 
 impl Life {
-    pub(super) fn begin() -> Self {
-        let site = founded();
+    pub(super) fn begin(site: Site) -> Self {
+        let site = found(site);
         // An empty repository whose key has scrypt's N = 128. One made by `restic init` costs half a second at each run of restic.
         let repository = in_repository("tests/tests/operations/site/life/repository");
         let copied = Command::new("cp")

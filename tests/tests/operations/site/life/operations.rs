@@ -43,10 +43,12 @@ pub(super) enum Operation {
     Leave,
     OperateStack,
     UpdateImage,
+    InstallRecentApi,
+    Upgrade,
 }
 
 impl Operation {
-    pub(super) const WEIGHTS: [(Self, usize); 25] = [
+    pub(super) const WEIGHTS: [(Self, usize); 27] = [
         (Self::Install, 3),
         (Self::Update, 4),
         (Self::BreakAndRollBack, 2),
@@ -72,6 +74,8 @@ impl Operation {
         (Self::Leave, 2),
         (Self::OperateStack, 4),
         (Self::UpdateImage, 3),
+        (Self::InstallRecentApi, 2),
+        (Self::Upgrade, 1),
     ];
 
     fn fits(self, app: &App) -> bool {
@@ -94,7 +98,8 @@ impl Life {
     pub(super) fn perform(&mut self, step: Step) {
         use Operation as Op;
         match step.operation {
-            Op::Install => self.install(step),
+            Op::Install | Op::InstallRecentApi => self.install(step),
+            Op::Upgrade => self.upgrade(),
             Op::BackUp => self.back_up(step),
             Op::Damage => self.damage(step),
             Op::Restore => self.restore(step, None),
@@ -118,8 +123,17 @@ impl Life {
 
     fn install(&mut self, step: Step) {
         let name = format!("app{}", self.next_number());
-        let flavour = Flavour::ALL[step.choices[0] % Flavour::ALL.len()];
-        let release = Release::default();
+        let release = Release {
+            uses_recent_api: step.operation == Operation::InstallRecentApi,
+            ..Release::default()
+        };
+        // The other flavours cannot bring their own namespace.
+        let flavours: &[Flavour] = if release.uses_recent_api {
+            &[Flavour::Bundle, Flavour::Manifest]
+        } else {
+            &Flavour::ALL
+        };
+        let flavour = flavours[step.choices[0] % flavours.len()];
         let app = App {
             flavour,
             release,

@@ -1,0 +1,76 @@
+# The application of apps.rs, with the kinds and fields of Kubernetes 1.34 to 1.36.
+apiVersion: v1
+kind: Namespace
+metadata: {name: $NAME, labels: {skep.io/user-namespaces: optional}}
+---
+apiVersion: storage.k8s.io/v1
+kind: VolumeAttributesClass
+metadata: {name: $NAME}
+driverName: disks.example.com
+parameters: {iops: '500'}
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: data, namespace: $NAME}
+spec: {accessModes: [ReadWriteOnce], volumeAttributesClassName: $NAME, resources: {requests: {storage: 1Gi}}}
+---
+apiVersion: resource.k8s.io/v1
+kind: DeviceClass
+metadata: {name: $NAME}
+spec: {}
+---
+apiVersion: resource.k8s.io/v1
+kind: ResourceClaim
+metadata: {name: $NAME, namespace: $NAME}
+spec: {devices: {requests: [{name: card, exactly: {deviceClassName: $NAME}}]}}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: MutatingAdmissionPolicy
+metadata: {name: $NAME}
+spec:
+  matchConstraints:
+    namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: $NAME}}
+    resourceRules: [{operations: [CREATE], apiGroups: [''], apiVersions: [v1], resources: [pods]}]
+  reinvocationPolicy: Never
+  mutations:
+    - patchType: JSONPatch
+      jsonPatch:
+        expression: "[JSONPatch{op: 'add', path: '/spec/containers/0/env/-', value: {'name': 'MUTATED', 'value': 'yes'}}]"
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: MutatingAdmissionPolicyBinding
+metadata: {name: $NAME}
+spec: {policyName: $NAME}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: $WORKLOAD, namespace: $NAME}
+spec:
+  strategy: {type: Recreate}
+  selector: {matchLabels: {app: $WORKLOAD}}
+  template:
+    metadata: {labels: {app: $WORKLOAD}}
+    spec:
+      # Longer than any step waits: the server ignores SIGTERM, so only its stop signal ends it in time.
+      terminationGracePeriodSeconds: 300
+      os: {name: linux}
+      hostUsers: false
+      hostnameOverride: db.example.com
+      initContainers:
+        # Its first run fails, and begins the pod again.
+        - name: configure
+          image: $IMAGE
+          command: [sh, -c, '[ -e /config/env ] || { echo VERSION=$VERSION >/config/env; exit 42; }']
+          restartPolicy: Never
+          restartPolicyRules: [{action: RestartAllContainers, exitCodes: {operator: In, values: [42]}}]
+          volumeMounts: [{name: config, mountPath: /config}]
+      containers:
+        - name: db
+          image: $IMAGE
+          command: [$PROGRAM, httpd, -f, -p, '53', -h, /etc]
+          lifecycle: {stopSignal: SIGKILL}
+          env: [{name: VERSION, valueFrom: {fileKeyRef: {volumeName: config, path: env, key: VERSION}}}]
+          volumeMounts: [{name: data, mountPath: /data}]
+      volumes:
+        - {name: data, persistentVolumeClaim: {claimName: data}}
+        - {name: config, emptyDir: {}}
