@@ -5,7 +5,7 @@ use http::{HeaderName, HeaderValue, Request, StatusCode, Uri, header};
 use skep_api::{HttpGetAction, UriScheme, kubernetes};
 use skep_http::{Connection, Trust, exchange_title_case};
 
-use super::{Target, tcp};
+use super::{Passed, Target, tcp};
 
 /// The most redirects, as in Kubernetes.
 const REDIRECTS_MAX: usize = 10;
@@ -19,10 +19,13 @@ struct Endpoint {
     path: String,
 }
 
-/// Succeeds with a status from 200 to 399.
-pub(super) async fn probe(target: &Target, action: &HttpGetAction) -> Result<(), String> {
+/// Succeeds with a status from 200 to 399. A warning quotes no response, since a probe can reach what only the node may read.
+pub(super) async fn probe(target: &Target, action: &HttpGetAction) -> Result<Passed, String> {
     match get(target, action, "kube-probe").await?.as_u16() {
-        200..=399 => Ok(()),
+        200..=299 => Ok(Passed::Clean),
+        code @ 300..=399 => Ok(Passed::Warning(format!(
+            "Probe terminated redirects: status {code} counts as success, and its target was not checked; probe a path that answers itself"
+        ))),
         code => Err(format!("HTTP probe failed with statuscode: {code}")),
     }
 }

@@ -13,6 +13,14 @@ use std::time::Duration;
 use skep_api::{LifecycleHandler, Probe};
 pub(crate) use target::{Network, Target};
 
+/// The success of a probe.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Passed {
+    Clean,
+    /// With the reason why it may say little about the container.
+    Warning(String),
+}
+
 /// Why a check did not succeed, for people.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum CheckError {
@@ -30,7 +38,7 @@ impl std::fmt::Display for CheckError {
 }
 
 /// Runs a probe's check once.
-pub(crate) async fn probe(target: &Target, probe: &Probe) -> Result<(), CheckError> {
+pub(crate) async fn probe(target: &Target, probe: &Probe) -> Result<Passed, CheckError> {
     let is_paused = || {
         target
             .runtime
@@ -46,10 +54,12 @@ pub(crate) async fn probe(target: &Target, probe: &Probe) -> Result<(), CheckErr
     }
 }
 
-async fn run_probe(target: &Target, probe: &Probe) -> Result<(), CheckError> {
+async fn run_probe(target: &Target, probe: &Probe) -> Result<Passed, CheckError> {
     let limit = Duration::from_secs(u64::try_from(probe.timeout_seconds).unwrap_or(1).max(1));
     if let Some(action) = &probe.exec {
-        return exec::run_within(target, &action.command, limit).await;
+        return exec::run_within(target, &action.command, limit)
+            .await
+            .map(|()| Passed::Clean);
     }
     let ports = [
         probe.http_get.as_ref().map(|action| &action.port),
@@ -60,14 +70,14 @@ async fn run_probe(target: &Target, probe: &Probe) -> Result<(), CheckError> {
     }
     let attempt = async {
         if let Some(action) = &probe.http_get {
-            http::probe(target, action).await
-        } else if let Some(action) = &probe.tcp_socket {
-            tcp::connect(target, action).await
-        } else if let Some(action) = &probe.grpc {
-            grpc::check(target, action).await
-        } else {
-            Ok(())
+            return http::probe(target, action).await;
         }
+        if let Some(action) = &probe.tcp_socket {
+            tcp::connect(target, action).await?;
+        } else if let Some(action) = &probe.grpc {
+            grpc::check(target, action).await?;
+        }
+        Ok(Passed::Clean)
     };
     let answer = tokio::time::timeout(limit, attempt).await;
     answer

@@ -17,7 +17,7 @@ use tokio_rustls::{
     },
 };
 
-use super::{Network, Target, probe};
+use super::{Network, Passed, Target, probe};
 use crate::testing::FakeRuntime;
 
 fn target(port: u16) -> Target {
@@ -38,7 +38,8 @@ fn target(port: u16) -> Target {
 async fn run_probe(port: u16, wanted: &str) -> String {
     let wanted: Probe = serde_json::from_str(&wanted.replace("PORT", &port.to_string())).unwrap();
     match probe(&target(port), &wanted).await {
-        Ok(()) => "yes".to_owned(),
+        Ok(Passed::Clean) => "yes".to_owned(),
+        Ok(Passed::Warning(text)) => format!("yes, but {text}"),
         Err(no) => no.to_string().replace(&port.to_string(), "PORT"),
     }
 }
@@ -111,7 +112,7 @@ fn check(actual: &str, expected: &Expect) {
 #[tokio::test]
 async fn an_http_answer_below_400_is_a_yes_and_redirects_are_followed_on_the_same_host() {
     let port = http_server().await;
-    for path in ["/ok", "ok", "/moved", "/elsewhere"] {
+    for path in ["/ok", "ok", "/moved"] {
         let actual = run_probe(
             port,
             &format!(r#"{{"httpGet": {{"path": "{path}", "port": PORT}}}}"#),
@@ -120,6 +121,11 @@ async fn an_http_answer_below_400_is_a_yes_and_redirects_are_followed_on_the_sam
         assert_eq!(actual, "yes", "{path}");
     }
     let no = |path: &str| format!(r#"{{"httpGet": {{"path": "{path}", "port": "http"}}}}"#);
+    let elsewhere = run_probe(port, &no("/elsewhere")).await;
+    assert!(
+        elsewhere.starts_with("yes, but Probe terminated redirects: status 302"),
+        "{elsewhere}"
+    );
     check(
         &run_probe(port, &no("/bad")).await,
         &expect!["HTTP probe failed with statuscode: 503"],
@@ -273,6 +279,6 @@ async fn only_a_pod_on_the_nodes_network_may_call_the_nodes_loopback() {
     let wanted = serde_json::json!({ "httpGet": { "host": "127.0.0.1", "port": port, "path": "/ok" } });
     assert_eq!(
         probe(&node, &serde_json::from_value(wanted).unwrap()).await,
-        Ok(())
+        Ok(Passed::Clean)
     );
 }

@@ -14,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::schedule::{ProbeKind, Schedule};
 use crate::pods::{
-    check::{self, CheckError, Target},
+    check::{self, CheckError, Passed, Target},
     lifecycle::Probed,
 };
 
@@ -91,7 +91,7 @@ struct ProbeResult {
     id: ContainerId,
     kind: ProbeKind,
     requested_at: Time,
-    result: Result<(), CheckError>,
+    result: Result<Passed, CheckError>,
 }
 
 #[derive(Default)]
@@ -180,11 +180,9 @@ impl Loop {
         else {
             return;
         };
-        if let Err(no) = &answer.result {
-            watched.report_failure(answer.kind, no);
-        }
+        watched.report(answer.kind, &answer.result);
         let passed = match &answer.result {
-            Ok(()) => Some(true),
+            Ok(_) => Some(true),
             Err(CheckError::Failed(_)) => Some(false),
             Err(CheckError::NotRun(_)) => None,
         };
@@ -201,12 +199,14 @@ impl Loop {
 }
 
 impl Watched {
-    fn report_failure(&mut self, kind: ProbeKind, no: &CheckError) {
-        let how = match no {
-            CheckError::Failed(_) => "failed",
-            CheckError::NotRun(_) => "errored",
+    fn report(&mut self, kind: ProbeKind, result: &Result<Passed, CheckError>) {
+        let (reason, outcome, text) = match result {
+            Ok(Passed::Clean) => return,
+            Ok(Passed::Warning(text)) => ("ProbeWarning", "warning", text),
+            Err(CheckError::Failed(text)) => ("Unhealthy", "failed", text),
+            Err(CheckError::NotRun(text)) => ("Unhealthy", "errored", text),
         };
-        let message = pod_messages::unhealthy(kind.title(), how, no);
+        let message = pod_messages::unhealthy(kind.title(), outcome, text);
         let now = clock::steady();
         let is_reported = self
             .reported
@@ -219,7 +219,7 @@ impl Watched {
         self.watch.listener.emit_event(PodEvent {
             container: self.watch.target.container.name.clone(),
             warning: true,
-            reason: "Unhealthy",
+            reason,
             message,
         });
     }
