@@ -10,6 +10,7 @@ const { DASHBOARD_FILES, SCREENSHOTS } = process.env;
 const DESKTOP = 1200;
 const PHONE = 360;
 const TABS_MAX = 300;
+const RELOADS_MAX = 3;
 
 /** Who does each task. `flags` are for `skep dashboard`; the test gives `editor` the role `edit` in one namespace. */
 export const PERSONAS = [
@@ -45,6 +46,12 @@ export async function visit(link, steps, { width = DESKTOP, provider } = {}) {
   }
   try {
     await page.goto(link);
+    // Chromium aborts its requests when the machine gets or loses an interface, such as a pod's.
+    const isAborted = () => unanswered.some((line) => line.endsWith(".js: net::ERR_NETWORK_CHANGED"));
+    for (let reloads = 0; reloads < RELOADS_MAX && isAborted(); reloads++) {
+      unanswered.length = 0;
+      await page.reload();
+    }
     await steps(page);
     assert.deepEqual(faults, []);
   } catch (error) {
