@@ -1,5 +1,6 @@
 //! Renders a fetched revision with the site's values, and installs it.
 
+mod chart;
 mod ignore;
 mod tree;
 
