@@ -2,11 +2,14 @@
 
 use std::{collections::BTreeMap, ops::RangeInclusive};
 
-use skep_api::{AcmeRfc2136, AddressRange, FieldError, Namespace, Object, ObjectKey, Reason, Service, names};
+use skep_api::{
+    AcmeRfc2136, AddressRange, ApplicationSource, FieldError, Namespace, Object, ObjectKey, Reason, Service,
+    names,
+};
 use skep_state::State;
 
 /// The entry that grants every value.
-pub(crate) const ALL: &str = "*";
+pub const ALL: &str = "*";
 
 /// A kind of privilege.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -71,10 +74,7 @@ impl Setting {
                 Some(Service::of_host(entry) == Service::of_host(value))
             }
             Self::Hosts | Self::Backends => Some(entry.starts_with("*.") && value.ends_with(&entry[1..])),
-            // Dots, encoded or not, could lead up again.
-            Self::Sources => Some(
-                entry.ends_with('/') && !value.strip_prefix(entry)?.contains('%') && !value.contains(".."),
-            ),
+            Self::Sources => Some(ApplicationSource::is_allowed_by(entry, value)),
             Self::Ca | Self::AcmeServers | Self::NameServers | Self::Networks => None,
         };
         entry == ALL || entry == value || is_within() == Some(true)
@@ -118,7 +118,8 @@ impl<'a> Grants<'a> {
         self.entries(setting).any(|entry| setting.covers(entry, value))
     }
 
-    fn entries(self, setting: Setting) -> impl Iterator<Item = &'a str> {
+    /// The entries of a setting, as the annotation has them.
+    pub fn entries(self, setting: Setting) -> impl Iterator<Item = &'a str> {
         let list = self
             .0
             .and_then(|annotations| annotations.get(setting.annotation()));

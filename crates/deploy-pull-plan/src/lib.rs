@@ -6,6 +6,7 @@ mod memory;
 mod offer;
 mod protocol;
 mod reconcile;
+mod references;
 mod revision;
 mod site_report;
 mod sync_condition;

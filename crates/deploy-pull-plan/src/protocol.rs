@@ -10,7 +10,7 @@ use skep_api::{ApplicationSource, FromValue, Time};
 use crate::site_report::SiteReport;
 
 /// One line of JSON on the standard input of the process, which ends when that is closed.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct PullSpec {
     /// Of the application.
     pub namespace: String,
@@ -23,6 +23,19 @@ pub struct PullSpec {
     pub credentials: BTreeMap<String, String>,
     /// The texts in the Secret with the site's values, if there is one.
     pub values: Option<BTreeMap<String, String>>,
+    /// The texts in the Secret of the chart's repository, by key.
+    pub chart_credentials: BTreeMap<String, String>,
+    /// The text for each entry of `helm.valuesFrom`; `None` for an optional object that is missing.
+    pub values_from: Vec<Option<String>>,
+    /// Those of `substituteFrom` and `substitute`, merged.
+    pub variables: BTreeMap<String, String>,
+    /// The files of age identities in the Secret of `decryptionSecretName`.
+    pub age_keys: Vec<String>,
+    /// The variables and values that come from Secrets, and so are hidden in messages.
+    pub secret_texts: Vec<String>,
+    /// The locations that the source's files may name besides its own, as entries of `skep.io/allow-sources`: those of the namespace,
+    /// or `*` if the account is an administrator.
+    pub allowed_sources: Vec<String>,
     /// For the channel, if the source names a site.
     pub report: Option<SiteReport>,
     /// For the process alone; it keeps a revision there that waits for its window.

@@ -16,7 +16,7 @@ use std::{
     rc::Rc,
 };
 
-use skep_api::{FieldError, Kind, Object, Reason};
+use skep_api::{ApplicationSource, FieldError, Kind, Object, Reason};
 use skep_state::State;
 
 use self::hosts::Hosts;
@@ -169,11 +169,14 @@ fn ungranted(state: &State, hosts: &Hosts<'_>, object: &Object) -> Vec<Privilege
         Object::Ingress(ingress) => ingress::privileges(state, hosts, ingress),
         Object::Certificate(certificate) => certificates::of_certificate(state, hosts, certificate),
         Object::Issuer(issuer) => certificates::of_issuer(state, hosts, issuer),
-        Object::Application(app) => Vec::from_iter(app.spec.source.iter().map(|source| {
-            let (field, value) = source.location();
-            let why = "the servers would fetch it from their own machines".to_owned();
-            Privilege::new(Setting::Sources, value, &format!("spec.source.{field}"), why)
-        })),
+        Object::Application(app) => {
+            Vec::from_iter(app.spec.source.iter().flat_map(ApplicationSource::locations).map(
+                |(field, value)| {
+                    let why = "the servers would fetch it from their own machines".to_owned();
+                    Privilege::new(Setting::Sources, value, &format!("spec.source.{field}"), why)
+                },
+            ))
+        }
         Object::Custom(_) => gateway::privileges(state, hosts, object),
         _ => Vec::new(),
     };

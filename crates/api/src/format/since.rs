@@ -252,4 +252,22 @@ pub(super) const SINCE: &[(u32, &[&str])] = &[
             "VolumeError.errorCode",
         ],
     ),
+    (
+        21,
+        &[
+            "ApplicationSource.chart",
+            "ApplicationSource.decryptionSecretName",
+            "ApplicationSource.dependsOn",
+            "ApplicationSource.directory",
+            "ApplicationSource.helm",
+            "ApplicationSource.kustomize",
+            "ApplicationSource.snapshot",
+            "ApplicationSource.substitute",
+            "ApplicationSource.substituteFrom",
+            "ApplicationSource.targetNamespace",
+            "ApplicationSource.type",
+            "GitSource.commit",
+            "SourceStatus.type",
+        ],
+    ),
 ];

@@ -1,13 +1,16 @@
 //! The source from which the cluster pulls the releases of an application.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
-use semver::VersionReq;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
-use crate::{Schedule, Time, duration, is_default};
+use crate::{
+    ChartSource, DirectoryOptions, GitSource, HelmOptions, Kind, ObjectKey, Schedule, SourceType,
+    SubstituteReference, Time, duration, is_default,
+};
 
-/// Where the cluster fetches releases: one of `git`, `oci`, `bundle`, `channel` and `folder`. A source that is away or empty deletes nothing.
+/// Where the cluster fetches releases: one of `git`, `oci`, `chart`, `bundle`, `channel` and `folder`. A source that is away or empty deletes nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
@@ -15,9 +18,16 @@ pub struct ApplicationSource {
     /// A Git repository.
     #[serde(skip_serializing_if = "is_default")]
     pub git: Option<GitSource>,
-    /// An artifact in a registry whose first layer is a gzipped tar file, such as a Helm chart: `NAME:TAG` or `NAME@DIGEST`.
+    /// An artifact in a registry with a gzipped tar file, such as a Helm chart: `NAME:TAG` or `NAME@DIGEST`.
     #[serde(skip_serializing_if = "is_default")]
     pub oci: String,
+    /// A chart in a repository. It may stand beside `git` or `oci`, which then has its `valuesFiles`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub chart: Option<ChartSource>,
+    /// An artifact in the cluster's registry, as `NAME@DIGEST`, with all that `git`, `oci` and `chart` would fetch. Nothing is then
+    /// fetched from outside. A bundle sets it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub snapshot: String,
     /// The URL of a bundle.
     #[serde(skip_serializing_if = "is_default")]
     pub bundle: String,
@@ -50,6 +60,35 @@ pub struct ApplicationSource {
     /// A chart's values files, from the root of the repository or artifact; later ones win.
     #[serde(skip_serializing_if = "is_default")]
     pub values_files: Vec<String>,
+    /// How `path` is read. By default, its files decide that at the first release, and later ones keep to it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub r#type: Option<SourceType>,
+    /// The namespace of the Helm release, or of the objects that state none; the application's by default.
+    #[serde(skip_serializing_if = "is_default")]
+    pub target_namespace: String,
+    /// How a chart is installed.
+    #[serde(skip_serializing_if = "is_default")]
+    pub helm: Option<HelmOptions>,
+    /// Fields of a kustomization that is laid over the objects: `namespace`, `namePrefix`, `nameSuffix`, `labels`, `commonLabels`,
+    /// `commonAnnotations`, `images`, `replicas`, `patches` and `components`.
+    #[serde(skip_serializing_if = "is_default")]
+    #[cfg_attr(test, schemars(extend("x-kubernetes-patch-strategy" = "replace")))]
+    pub kustomize: Option<Value>,
+    /// Selects the files of manifests.
+    #[serde(skip_serializing_if = "is_default")]
+    pub directory: Option<DirectoryOptions>,
+    /// Variables, which replace `${NAME}` in the objects. They win over those of `substituteFrom`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub substitute: BTreeMap<String, String>,
+    /// ConfigMaps and Secrets of the application's namespace with variables; later ones win.
+    #[serde(skip_serializing_if = "is_default")]
+    pub substitute_from: Vec<SubstituteReference>,
+    /// A Secret whose keys that end in `.agekey` decrypt the files of SOPS.
+    #[serde(skip_serializing_if = "is_default")]
+    pub decryption_secret_name: String,
+    /// The applications that have to be synced and healthy before a release is installed.
+    #[serde(skip_serializing_if = "is_default")]
+    pub depends_on: Vec<ApplicationReference>,
     /// The ServiceAccount with whose rights releases are installed.
     pub service_account_name: String,
     /// How often the source is polled, from `1s` to `720h`; `3m` by default, and `10s` for a directory.
@@ -84,22 +123,16 @@ pub struct ApplicationSource {
     pub delete_definitions: bool,
 }
 
-/// A repository, and at most one of `branch`, `tag` and `version`; its default branch without any.
+/// Names another application.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
-pub struct GitSource {
-    /// `https://`, `http://`, `ssh://` or `USER@HOST:PATH`.
-    pub url: String,
-    /// A branch.
+pub struct ApplicationReference {
+    /// The name of the application.
+    pub name: String,
+    /// By default, that of the application that names it.
     #[serde(skip_serializing_if = "is_default")]
-    pub branch: String,
-    /// A tag.
-    #[serde(skip_serializing_if = "is_default")]
-    pub tag: String,
-    /// A range such as `1.x`, `~1.4` or `>=1.2, <2`: the highest tag in it, with or without a leading `v`.
-    #[serde(skip_serializing_if = "is_default")]
-    pub version: String,
+    pub namespace: String,
 }
 
 /// A recurring time window for releases.
@@ -130,6 +163,9 @@ pub struct SourceStatus {
     /// A hash of the settings and values with which that was done.
     #[serde(skip_serializing_if = "is_default")]
     pub settings: String,
+    /// How `path` was read for the last release.
+    #[serde(skip_serializing_if = "is_default")]
+    pub r#type: Option<SourceType>,
     /// Why that revision has failed.
     #[serde(skip_serializing_if = "is_default")]
     pub failure: String,
@@ -152,18 +188,77 @@ impl ApplicationSource {
 
     /// The field with the source's location, and its value.
     pub fn location(&self) -> (&'static str, &str) {
-        match &self.git {
-            Some(git) => ("git.url", &git.url),
-            None if !self.oci.is_empty() => ("oci", &self.oci),
-            None if !self.bundle.is_empty() => ("bundle", &self.bundle),
-            None if !self.channel.is_empty() => ("channel", &self.channel),
-            None => ("folder", &self.folder),
+        match (&self.git, &self.chart) {
+            (Some(git), _) => ("git.url", &git.url),
+            _ if !self.oci.is_empty() => ("oci", &self.oci),
+            (_, Some(chart)) => ("chart.repository", &chart.repository),
+            _ if !self.bundle.is_empty() => ("bundle", &self.bundle),
+            _ if !self.channel.is_empty() => ("channel", &self.channel),
+            _ => ("folder", &self.folder),
         }
+    }
+
+    /// As [`Self::location`], and the repository of a chart beside it.
+    pub fn locations(&self) -> impl Iterator<Item = (&'static str, &str)> {
+        let chart = self.chart.as_ref().filter(|_| self.has_tree());
+        std::iter::once(self.location()).chain(chart.map(|chart| ("chart.repository", &*chart.repository)))
+    }
+
+    /// True if this entry of `skep.io/allow-sources` allows the location.
+    pub fn is_allowed_by(entry: &str, location: &str) -> bool {
+        // Dots, encoded or not, could lead up again.
+        let is_below = |rest: &str| entry.ends_with('/') && !rest.contains('%') && !location.contains("..");
+        entry == "*"
+            || entry == location
+            || entry.strip_suffix('/') == Some(location)
+            || location.strip_prefix(entry).is_some_and(is_below)
+    }
+
+    /// The objects of the application's namespace that a pull reads.
+    pub fn references(&self) -> impl Iterator<Item = (Kind, &str)> {
+        let secrets = [
+            &self.secret_name,
+            &self.values_secret_name,
+            &self.decryption_secret_name,
+        ];
+        let secrets = secrets
+            .into_iter()
+            .chain(self.chart.iter().map(|chart| &chart.secret_name));
+        let values = self.helm.iter().flat_map(|helm| &helm.values_from);
+        secrets
+            .map(|name| (Kind::Secret, name.as_str()))
+            .chain(values.map(|one| (one.kind.into(), one.name.as_str())))
+            .chain(
+                self.substitute_from
+                    .iter()
+                    .map(|one| (one.kind.into(), one.name.as_str())),
+            )
+            .chain([(Kind::ServiceAccount, self.service_account_name.as_str())])
+            .filter(|(_, name)| !name.is_empty())
+    }
+
+    /// `targetNamespace`, or else the application's.
+    pub fn namespace_or<'a>(&'a self, own: &'a str) -> &'a str {
+        if self.target_namespace.is_empty() {
+            own
+        } else {
+            &self.target_namespace
+        }
+    }
+
+    /// True if variables are substituted; else `${NAME}` stays as it is.
+    pub fn substitutes(&self) -> bool {
+        !self.substitute.is_empty() || !self.substitute_from.is_empty()
+    }
+
+    /// True if its revisions have the files of a Git repository or an artifact.
+    pub fn has_tree(&self) -> bool {
+        self.git.is_some() || !self.oci.is_empty()
     }
 
     /// True if its revisions are bundles.
     pub fn has_bundles(&self) -> bool {
-        self.git.is_none() && self.oci.is_empty()
+        !self.has_tree() && self.chart.is_none()
     }
 
     /// Changes with any of its fields. The application's generation would not do: each release raises that.
@@ -184,28 +279,17 @@ impl ApplicationSource {
     }
 }
 
-impl GitSource {
-    /// Parses `version`. As in Helm and npm, a version without an operator stands for itself, and spaces may separate comparisons.
-    pub fn version_range(&self) -> Result<VersionReq, semver::Error> {
-        let mut comparisons = Vec::new();
-        let mut operator = "";
-        for word in self.version.split([' ', ',']).filter(|word| !word.is_empty()) {
-            let version = word.trim_start_matches(['<', '>', '=', '~', '^']);
-            if version.len() < word.len() {
-                operator = &word[..word.len() - version.len()];
-            }
-            if !version.is_empty() {
-                let is_exact = operator.is_empty() && !version.contains(['x', 'X', '*']);
-                comparisons.push(format!(
-                    "{}{}",
-                    if is_exact { "=" } else { operator },
-                    version.trim_start_matches('v')
-                ));
-                operator = "";
-            }
-        }
-        comparisons.extend((!operator.is_empty()).then(|| operator.to_owned()));
-        VersionReq::parse(&comparisons.join(", "))
+impl ApplicationReference {
+    /// Takes the namespace of the application that has the reference.
+    pub fn key(&self, own: &str) -> ObjectKey {
+        ObjectKey::new(
+            if self.namespace.is_empty() {
+                own
+            } else {
+                &self.namespace
+            },
+            &self.name,
+        )
     }
 }
 

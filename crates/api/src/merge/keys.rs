@@ -128,3 +128,8 @@ fn field_at(kind: crate::Kind, path: &[&str]) -> Option<&'static Field> {
         .try_fold(root, |shape, name| inner(Some(shape), name))?;
     shape.fields.get(*name)
 }
+
+/// True for a field of free JSON that is replaced as a whole, such as a chart's values: `null` in it is a value.
+pub(super) fn is_verbatim(shape: Option<&Struct>, name: &str) -> bool {
+    markers(shape, name).is_replaced && inner(shape, name).is_none()
+}

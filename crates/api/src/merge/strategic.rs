@@ -6,7 +6,7 @@ use serde_json::{Map, Value};
 
 use super::{
     MergeError,
-    keys::{first_key, identity, inner, interleave, markers, rename_aliases, second_key},
+    keys::{first_key, identity, inner, interleave, is_verbatim, markers, rename_aliases, second_key},
 };
 use crate::{
     Kind,
@@ -80,6 +80,7 @@ fn merge_field(
     let before = current.remove(name).filter(|_| !markers(shape, name).is_replaced);
     let after = match change {
         Value::Null => return Ok(()),
+        _ if is_verbatim(shape, name) => change.clone(),
         Value::Object(change) => {
             let before = if let Some(Value::Object(before)) = before {
                 before

@@ -6,7 +6,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use serde_json::{Map, Value};
 
 use super::{
-    keys::{identity, inner, interleave, markers, rename_aliases},
+    keys::{identity, inner, interleave, is_verbatim, markers, rename_aliases},
     remains::forget_directions,
 };
 use crate::{
@@ -125,7 +125,8 @@ fn merge(
                     ListMerge::ByKey(key) => lists.merge_items(key),
                 })
             }
-            (_, wanted) => without_nulls(wanted),
+            _ if is_verbatim(shape, name) => wanted.clone(),
+            (_, wanted) => without_nulls(wanted, inner),
         };
         merged.insert(name.clone(), value);
     }
@@ -153,17 +154,24 @@ fn merge_choice(
     merged
 }
 
-fn without_nulls(value: &Value) -> Value {
+fn without_nulls(value: &Value, shape: Option<&Struct>) -> Value {
     match value {
         Value::Object(fields) => {
             let fields = fields.iter().filter(|(_, field)| !field.is_null());
             Value::Object(
                 fields
-                    .map(|(name, field)| (name.clone(), without_nulls(field)))
+                    .map(|(name, field)| {
+                        let kept = if is_verbatim(shape, name) {
+                            field.clone()
+                        } else {
+                            without_nulls(field, inner(shape, name))
+                        };
+                        (name.clone(), kept)
+                    })
                     .collect(),
             )
         }
-        Value::Array(items) => Value::Array(items.iter().map(without_nulls).collect()),
+        Value::Array(items) => Value::Array(items.iter().map(|item| without_nulls(item, shape)).collect()),
         other => other.clone(),
     }
 }
@@ -206,7 +214,7 @@ impl Lists<'_> {
                     let last = last.get(&id).copied();
                     Value::Object(merge_choice(last, there, wanted, self.item, self.retains))
                 }
-                _ => without_nulls(wanted),
+                _ => without_nulls(wanted, self.item),
             }
         });
         let foreign = |item: &&Value| !desired.contains_key(&id(item)) && !last.contains_key(&id(item));

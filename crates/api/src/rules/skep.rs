@@ -34,6 +34,7 @@ impl Rules for Application {
         }
         if let Some(source) = &spec.source {
             validate::application_source::check(source, &path.field("source"), errors);
+            validate::application_rendering::check(source, &path.field("source"), errors);
         }
         if !(1..=50).contains(&spec.history_limit) {
             errors.invalid(&path.field("historyLimit"), "must be from 1 to 50");

@@ -3,9 +3,15 @@
 use std::{ops::RangeInclusive, time::Duration};
 
 use crate::{
-    ApplicationSource, GitSource, ParseScheduleError, PublicKey, ReleaseWindow, Schedule, duration,
-    errors::Errors, image::Reference, names, path::Path,
+    ApplicationSource, ChartSource, GitSource, ParseScheduleError, PublicKey, ReleaseWindow, Schedule,
+    VersionRange, duration,
+    errors::Errors,
+    image::{Digest, Reference},
+    names,
+    path::Path,
 };
+
+const DEPENDENCIES_MAX: usize = 100;
 
 pub(crate) fn check(source: &ApplicationSource, path: &Path<'_>, errors: &mut Errors) {
     let is_bundle = !source.bundle.is_empty();
@@ -13,6 +19,7 @@ pub(crate) fn check(source: &ApplicationSource, path: &Path<'_>, errors: &mut Er
     let stated = [
         source.git.is_some(),
         !source.oci.is_empty(),
+        source.chart.is_some() && !source.has_tree(),
         is_bundle,
         !source.channel.is_empty(),
         is_directory,
@@ -20,7 +27,7 @@ pub(crate) fn check(source: &ApplicationSource, path: &Path<'_>, errors: &mut Er
     if stated.into_iter().filter(|is_stated| *is_stated).count() != 1 {
         return errors.required(
             path,
-            "must have exactly one of git, oci, bundle, channel and folder",
+            "must have exactly one of git, oci, bundle, channel and folder, or a chart, alone or beside git or oci",
         );
     }
     let mut about = |field: &str, value: &str, check: &dyn Fn(&str) -> Option<String>| {
@@ -30,6 +37,13 @@ pub(crate) fn check(source: &ApplicationSource, path: &Path<'_>, errors: &mut Er
     };
     about("oci", &source.oci, &|name| {
         name.parse::<Reference>().err().map(|error| error.to_string())
+    });
+    about("snapshot", &source.snapshot, &|name| {
+        let is_pinned = name
+            .parse::<Reference>()
+            .is_ok_and(|name| name.digest().is_some());
+        (!is_pinned || source.has_bundles())
+            .then(|| "must be NAME@DIGEST, beside git, oci or chart".to_owned())
     });
     about("folder", &source.folder, &|directory| {
         (!directory.starts_with('/') || has_parent_segment(directory))
@@ -56,6 +70,7 @@ pub(crate) fn check(source: &ApplicationSource, path: &Path<'_>, errors: &mut Er
     about("interval", &source.interval, &|text| within(text, 1..=720 * 3600));
     about("timeout", &source.timeout, &|text| within(text, 1..=3600));
     bundles(source, path, errors);
+    dependencies(source, &path.field("dependsOn"), errors);
     if source.service_account_name.is_empty() {
         errors.required(
             &path.field("serviceAccountName"),
@@ -72,6 +87,9 @@ pub(crate) fn check(source: &ApplicationSource, path: &Path<'_>, errors: &mut Er
     keys(source, &path.field("keys"), errors);
     if let Some(source) = &source.git {
         git(source, &path.field("git"), errors);
+    }
+    if let Some(source) = &source.chart {
+        chart(source, &path.field("chart"), errors);
     }
     if let Some(times) = &source.window {
         window(times, &path.field("window"), errors);
@@ -110,14 +128,18 @@ fn git(git: &GitSource, path: &Path<'_>, errors: &mut Errors) {
     if let Some(problem) = git_url(&git.url) {
         errors.invalid(&path.field("url"), problem);
     }
-    if [&git.branch, &git.tag, &git.version]
+    if [&git.branch, &git.tag, &git.version, &git.commit]
         .iter()
         .filter(|text| !text.is_empty())
         .count()
         > 1
     {
-        errors.forbidden(path, "may have only one of branch, tag and version");
+        errors.forbidden(path, "may have only one of branch, tag, version and commit");
     }
+    let is_hash = matches!(git.commit.len(), 0 | 40 | 64)
+        && git.commit.chars().all(|c| matches!(c, '0'..='9' | 'a'..='f'));
+    let problem = (!is_hash).then(|| "must be the whole hash, as `git rev-parse` prints it".to_owned());
+    errors.about(&path.field("commit"), &git.commit, problem);
     for (field, name) in [("branch", &git.branch), ("tag", &git.tag)] {
         let is_wrong = name.contains(|c: char| c.is_control() || " ~^:?*[\\".contains(c));
         errors.about(
@@ -134,6 +156,67 @@ fn git(git: &GitSource, path: &Path<'_>, errors: &mut Errors) {
             &git.version,
             Some(format!("must be a range such as 1.x or `>=1.2, <2`: {error}")),
         );
+    }
+}
+
+fn chart(chart: &ChartSource, path: &Path<'_>, errors: &mut Errors) {
+    let problem = match chart.repository.split_once("://") {
+        Some(("oci" | "https" | "http", rest)) => http_url(&format!("https://{rest}")),
+        _ => Some("must begin with https://, http:// or oci://".to_owned()),
+    };
+    if let Some(problem) = problem {
+        errors.invalid(&path.field("repository"), problem);
+    }
+    let is_name = |part: &str| {
+        part.starts_with(|c: char| c.is_ascii_alphanumeric())
+            && part
+                .chars()
+                .all(|c| c.is_ascii_alphanumeric() || "._-".contains(c))
+    };
+    let problem =
+        (!chart.name.split('/').all(is_name)).then(|| "must be a chart's name, such as podinfo".to_owned());
+    errors.about(&path.field("name"), &chart.name, problem);
+    // In a registry, it may be any tag.
+    if !chart.version.is_empty() && !chart.repository.starts_with("oci://") {
+        errors.about(
+            &path.field("version"),
+            &chart.version,
+            chart.version.parse::<VersionRange>().err(),
+        );
+    }
+    if !chart.digest.is_empty() && chart.digest.parse::<Digest>().is_err() {
+        errors.invalid(&path.field("digest"), "must be sha256: and 64 hexadecimal digits");
+    }
+    if !chart.secret_name.is_empty() {
+        errors.about(
+            &path.field("secretName"),
+            &chart.secret_name,
+            names::dns_subdomain(&chart.secret_name),
+        );
+    }
+}
+
+fn dependencies(source: &ApplicationSource, path: &Path<'_>, errors: &mut Errors) {
+    if source.depends_on.len() > DEPENDENCIES_MAX {
+        return errors.invalid(
+            path,
+            format!("may name at most {DEPENDENCIES_MAX} applications: depend on one that has them"),
+        );
+    }
+    for (index, other) in source.depends_on.iter().enumerate() {
+        let path = path.index(index);
+        errors.about(
+            &path.field("name"),
+            &other.name,
+            names::dns_subdomain(&other.name),
+        );
+        if !other.namespace.is_empty() {
+            errors.about(
+                &path.field("namespace"),
+                &other.namespace,
+                names::dns_label(&other.namespace),
+            );
+        }
     }
 }
 

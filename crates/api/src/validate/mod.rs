@@ -5,6 +5,7 @@ pub(crate) mod address_pool;
 pub(crate) mod admission_policy;
 mod affinity;
 pub(crate) mod alert_policy;
+pub(crate) mod application_rendering;
 pub(crate) mod application_source;
 pub(crate) mod autoscaler;
 pub(crate) mod backup_schedule;

@@ -1,4 +1,5 @@
 //! Tests of the decisions of a pull.
 
+mod references;
 mod revision;
 mod step;

@@ -26,7 +26,7 @@ mod object_ref;
 mod options;
 mod plan;
 mod pod;
-mod privileges;
+pub(crate) mod privileges;
 mod rebalance;
 mod reserved;
 mod resize;

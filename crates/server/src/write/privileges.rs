@@ -1,6 +1,6 @@
 //! Checks what a write gives an object beyond its namespace, by the rights of its author.
 
-use skep_access::{Attributes, Caller, allows};
+use skep_access::{Attributes, Caller, User, allows};
 use skep_admission::privileges::{self, Request};
 use skep_api::{Kind, Object};
 use skep_state::State;
@@ -20,8 +20,6 @@ pub(super) fn check(
     if !privileges::kinds().contains(&kind) {
         return Ok(Vec::new());
     }
-    // A binding within the namespace counts for neither: its subjects are the ones whom the boundary is for.
-    let may = |verb: &str, kind: Kind| allows(state, &caller.user, &Attributes::collection(verb, kind, ""));
     let ports = membership
         .addresses
         .iter()
@@ -30,8 +28,15 @@ pub(super) fn check(
         .filter_map(|address| address.rsplit(':').next()?.parse().ok())
         .collect();
     let request = Request {
-        is_administrator: may("patch", Kind::Namespace) || kind.namespaced() && may("create", kind),
+        is_administrator: is_administrator(state, &caller.user, kind),
         api_ports: &api_ports,
     };
     privileges::check(state, request, live, new).map_err(|causes| not_admitted(kind, new.key(), causes))
+}
+
+/// True if objects of this kind that the user writes need no grant of their namespace.
+pub(crate) fn is_administrator(state: &State, user: &User, kind: Kind) -> bool {
+    // A binding within the namespace counts for neither: its subjects are the ones whom the boundary is for.
+    let may = |verb: &str, kind: Kind| allows(state, user, &Attributes::collection(verb, kind, ""));
+    may("patch", Kind::Namespace) || kind.namespaced() && may("create", kind)
 }

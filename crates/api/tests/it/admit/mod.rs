@@ -1,5 +1,6 @@
 //! Admission of documents: what is accepted or refused, and the messages.
 
+mod applications;
 mod cluster;
 mod configuration;
 mod containers;

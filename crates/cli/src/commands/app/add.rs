@@ -5,24 +5,31 @@ use std::path::PathBuf;
 use anyhow::{Context as _, bail, ensure};
 use clap::{ArgGroup, Args};
 use serde_json::{Value, json};
-use skep_api::{ApplicationSource, GitSource, Kind, ReleaseWindow, admit, yaml};
+use skep_api::{
+    ApplicationReference, ApplicationSource, ChartSource, GitSource, Kind, ReleaseWindow, admit, yaml,
+};
 use skep_client::{
     Context, ResourceId,
     documents::{self, Document},
     errors, reads,
     text::read_text,
-    writes::{delete_if_present, deletion},
+    writes::{create, delete_if_present, deletion, write_options},
 };
 use skep_deploy::{
     app::{self, check_name},
     apply::{apply_strictly, with_word},
 };
+use skep_proto::Validation;
 
-use super::change::{ProgressArgs, PruneArgs};
+use super::{
+    change::{ProgressArgs, PruneArgs},
+    rendering::RenderingArgs,
+};
 use crate::{args::write::DryRunArgs, output};
 
 #[derive(Args, Debug)]
-#[command(group = ArgGroup::new("source").required(true))]
+#[command(group = ArgGroup::new("source"))]
+#[command(group = ArgGroup::new("location").args(["git", "oci", "chart", "bundle", "channel", "folder"]).multiple(true).required(true))]
 #[command(mut_arg("dry_run", |arg| arg.help("Only print the manifests")))]
 pub(super) struct AddArgs {
     /// The application; one that exists gets this source
@@ -34,6 +41,18 @@ pub(super) struct AddArgs {
     /// An artifact in a registry, such as a chart
     #[arg(long, value_name = "NAME:TAG", group = "source")]
     oci: Option<String>,
+    /// A chart in the repository of --repo; --git or --oci may have its values files
+    #[arg(long, value_name = "NAME", requires = "repo", conflicts_with_all = ["bundle", "channel", "folder"])]
+    chart: Option<String>,
+    /// The chart's repository: https://HOST/PATH or oci://HOST/PATH
+    #[arg(long, value_name = "URL", requires = "chart")]
+    repo: Option<String>,
+    /// The chart's version, or a range such as 1.x [default: the highest]
+    #[arg(long, value_name = "RANGE", requires = "chart")]
+    chart_version: Option<String>,
+    /// A Secret with username and password for the chart's repository; with ca.crt
+    #[arg(long, value_name = "NAME", requires = "chart")]
+    chart_secret: Option<String>,
     /// A bundle
     #[arg(long, value_name = "URL", group = "source")]
     bundle: Option<String>,
@@ -47,14 +66,17 @@ pub(super) struct AddArgs {
     #[arg(long, visible_alias = "directory", value_name = "DIR", group = "source")]
     folder: Option<String>,
     /// The branch to follow [default: the repository's]
-    #[arg(long, value_name = "NAME", group = "reference", conflicts_with_all = ["oci", "bundle", "channel", "folder"])]
+    #[arg(long, value_name = "NAME", group = "reference", requires = "git", conflicts_with_all = ["oci", "bundle", "channel", "folder"])]
     branch: Option<String>,
     /// The tag to follow
-    #[arg(long, value_name = "NAME", group = "reference", conflicts_with_all = ["oci", "bundle", "channel", "folder"])]
+    #[arg(long, value_name = "NAME", group = "reference", requires = "git", conflicts_with_all = ["oci", "bundle", "channel", "folder"])]
     tag: Option<String>,
     /// Follow the highest tag in a range, such as 1.x
-    #[arg(long, value_name = "RANGE", group = "reference", conflicts_with_all = ["oci", "bundle", "channel", "folder"])]
+    #[arg(long, value_name = "RANGE", group = "reference", requires = "git", conflicts_with_all = ["oci", "bundle", "channel", "folder"])]
     versions: Option<String>,
+    /// Stay at this commit
+    #[arg(long, value_name = "HASH", group = "reference", requires = "git", conflicts_with_all = ["oci", "bundle", "channel", "folder"])]
+    commit: Option<String>,
     /// The chart, kustomization, Compose project or manifests within the source; in a directory or channel, a pattern for the bundles' names
     #[arg(long, value_name = "PATH")]
     path: Option<String>,
@@ -70,12 +92,20 @@ pub(super) struct AddArgs {
     /// A chart's values file within the source; can be repeated
     #[arg(long, value_name = "PATH")]
     values_file: Vec<String>,
+    #[command(flatten)]
+    rendering: RenderingArgs,
+    /// Wait for this application before each release; can be repeated
+    #[arg(long, value_name = "[NAMESPACE/]NAME")]
+    depends_on: Vec<String>,
     /// Install with the rights of this account [default: a new one, which may edit the namespace]
     #[arg(long, value_name = "NAME")]
     service_account: Option<String>,
     /// Give the new account all rights, as images and cluster-wide objects need; whoever can edit its namespace then has them too
     #[arg(long, conflicts_with = "service_account")]
     cluster_admin: bool,
+    /// Give the new account the role admin in its namespace, as Roles and RoleBindings need
+    #[arg(long, conflicts_with_all = ["service_account", "cluster_admin"])]
+    admin: bool,
     /// The server that fetches [default: the leader]
     #[arg(long, value_name = "NAME")]
     on_server: Option<String>,
@@ -128,19 +158,12 @@ pub(super) async fn run(args: AddArgs, ctx: &Context) -> anyhow::Result<()> {
         && errors::if_permitted(reads::find(ctx, &all_rights).await)?
             .flatten()
             .is_some();
+    let mut former_role = binding_with_other_role(ctx, &documents).await?;
     if let Some(Document { id, value, .. }) = documents.last().filter(|_| !args.replace) {
         let live = reads::find(ctx, id).await?.unwrap_or_default();
-        let new = &value["spec"]["source"];
-        let stated = live["spec"]["source"]
-            .as_object()
-            .into_iter()
-            .flat_map(|source| source.keys());
-        let mut lost = Vec::from_iter(stated.map(String::as_str).filter(|field| new[field].is_null()));
-        lost.extend(["branch", "tag", "version"].into_iter().filter(|field| {
-            !live["spec"]["source"]["git"][field].is_null()
-                && new["git"].as_object().is_some_and(|git| git.len() == 1)
-        }));
-        lost.extend(loses_rights.then_some("--cluster-admin"));
+        let mut lost = lost_fields(&live["spec"]["source"], &value["spec"]["source"]);
+        lost.extend((former_role.is_some() && !args.admin).then(|| "--admin".to_owned()));
+        lost.extend(loses_rights.then(|| "--cluster-admin".to_owned()));
         ensure!(
             lost.is_empty(),
             "{} would lose {}: give them again, pass --replace, or change single fields with `skep edit app {} -n {}`",
@@ -150,19 +173,16 @@ pub(super) async fn run(args: AddArgs, ctx: &Context) -> anyhow::Result<()> {
             id.namespace
         );
     }
-    // So that a refusal leaves nothing behind.
-    for document in &documents {
-        let is_binding = document.id.kind.as_str().ends_with("Binding");
-        match apply_strictly(ctx, document, true).await {
-            Err(error) if is_binding => bail!(
-                "{}: name an existing account with --service-account",
-                errors::describe(&error)
-            ),
-            tried => drop(tried?),
-        }
-    }
     let options = args.wait.options(&args.prune, false);
+    if create_namespace(ctx).await? && !options.quiet {
+        ctx.print(&format!("namespace/{} created\n", ctx.namespace()))?;
+    }
+    rehearse(ctx, &documents, former_role.as_ref()).await?;
     for document in &documents {
+        // The role of a binding is immutable.
+        if let Some(id) = former_role.take_if(|id| *id == document.id) {
+            delete_if_present(ctx, deletion(&id)).await?;
+        }
         let (_, word) = with_word(apply_strictly(ctx, document, false).await?);
         if !options.quiet {
             ctx.print(&format!("{} {word}\n", document.id))?;
@@ -177,6 +197,89 @@ pub(super) async fn run(args: AddArgs, ctx: &Context) -> anyhow::Result<()> {
     let app = app::get(ctx, &args.name).await?;
     let pulled = app::await_source(ctx, &app, &options).await;
     pulled.with_context(|| format!("the application has its source, see {}", app.command("status")))
+}
+
+/// The account's RoleBinding, if it exists with another role.
+async fn binding_with_other_role(
+    ctx: &Context,
+    documents: &[Document],
+) -> anyhow::Result<Option<ResourceId>> {
+    let Some(wanted) = documents
+        .iter()
+        .find(|document| document.id.kind == Kind::RoleBinding)
+    else {
+        return Ok(None);
+    };
+    let live = errors::if_permitted(reads::find(ctx, &wanted.id).await)?.flatten();
+    Ok(live
+        .filter(|live| live["roleRef"] != wanted.value["roleRef"])
+        .map(|_| wanted.id.clone()))
+}
+
+/// True if it was missing.
+async fn create_namespace(ctx: &Context) -> anyhow::Result<bool> {
+    let id = ResourceId::new(Kind::Namespace, "", ctx.namespace());
+    let is_missing = matches!(errors::if_permitted(reads::find(ctx, &id).await)?, Some(None));
+    if is_missing {
+        let namespace = json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": id.name } });
+        create(ctx, namespace, write_options(Validation::Strict, false)).await?;
+    }
+    Ok(is_missing)
+}
+
+/// A dry run, so that a refusal leaves no account behind. A binding that is to be `replaced` is tried under another name.
+async fn rehearse(
+    ctx: &Context,
+    documents: &[Document],
+    replaced: Option<&ResourceId>,
+) -> anyhow::Result<()> {
+    for mut document in documents.iter().cloned() {
+        if replaced == Some(&document.id) {
+            document.id.name += ".next";
+            document.value["metadata"]["name"] = document.id.name.as_str().into();
+        }
+        let is_binding = document.id.kind.as_str().ends_with("Binding");
+        match apply_strictly(ctx, &document, true).await {
+            Err(error) if is_binding => bail!(
+                "{}: name an existing account with --service-account",
+                errors::describe(&error)
+            ),
+            tried => drop(tried?),
+        }
+    }
+    Ok(())
+}
+
+/// The fields of a live source that the new one lacks. One reference of Git replaces another.
+fn lost_fields(live: &Value, new: &Value) -> Vec<String> {
+    let missing = |live: &Value, new: &Value| {
+        let stated = live.as_object().into_iter().flat_map(|fields| fields.keys());
+        Vec::from_iter(
+            stated
+                .filter(|field| new.is_object() && new[*field].is_null())
+                .cloned(),
+        )
+    };
+    let mut lost = missing(live, new);
+    if new["git"].as_object().is_some_and(|git| git.len() == 1) {
+        lost.extend(missing(&live["git"], &new["git"]));
+    }
+    for part in ["chart", "helm", "substitute"] {
+        lost.extend(
+            missing(&live[part], &new[part])
+                .iter()
+                .map(|field| format!("{part}.{field}")),
+        );
+    }
+    lost
+}
+
+fn reference(text: &str) -> ApplicationReference {
+    let (namespace, name) = text.split_once('/').unwrap_or(("", text));
+    ApplicationReference {
+        name: name.to_owned(),
+        namespace: namespace.to_owned(),
+    }
 }
 
 impl AddArgs {
@@ -204,6 +307,8 @@ impl AddArgs {
         }
         let role = if self.cluster_admin {
             "cluster-admin"
+        } else if self.admin {
+            "admin"
         } else {
             "edit"
         };
@@ -222,7 +327,16 @@ impl AddArgs {
                 branch: text(&self.branch),
                 tag: text(&self.tag),
                 version: text(&self.versions),
+                commit: text(&self.commit),
             }),
+            chart: self.chart.clone().map(|name| ChartSource {
+                repository: text(&self.repo),
+                name,
+                version: text(&self.chart_version),
+                digest: String::new(),
+                secret_name: text(&self.chart_secret),
+            }),
+            depends_on: self.depends_on.iter().map(|text| reference(text)).collect(),
             oci: text(&self.oci).trim_start_matches("oci://").to_owned(),
             bundle: text(&self.bundle),
             channel: text(&self.channel),
@@ -258,6 +372,7 @@ impl AddArgs {
             keep_dropped: pruning.is_off,
             delete_claims: pruning.delete_claims,
             delete_definitions: pruning.delete_definitions,
+            ..self.rendering.source()
         })
     }
 }

@@ -2,6 +2,7 @@
 
 mod add;
 mod change;
+mod rendering;
 mod show;
 
 use std::process::ExitCode;

@@ -370,6 +370,15 @@ fn a_grant_of_sources_covers_only_what_is_below_it() {
     ] {
         assert!(!is_granted(url), "{url}");
     }
+    let both = "source: {git: {url: 'git@git.example.com:shop'}, chart: {repository: 'https://h', name: a}, serviceAccountName: a}";
+    assert!(
+        write(
+            &sim,
+            false,
+            &object("skep.io/v1", "Application", "name: shop", both)
+        )
+        .is_err()
+    );
 }
 
 #[test]

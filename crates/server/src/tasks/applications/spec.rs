@@ -1,16 +1,45 @@
 //! Builds the spec for a pull's process from the state, and the hashes by which a change of it is noticed.
 
-use std::collections::BTreeMap;
-
 use serde::Serialize;
+use skep_access::User;
+use skep_admission::grants::{self, Grants, Setting};
 use skep_api::{
-    Application, ApplicationRelease, ApplicationSource, Condition, Kind, Node, ObjectKey, Secret,
+    Application, ApplicationRelease, ApplicationSource, Condition, Kind, Node, ObjectKey, Resource, Secret,
 };
 use skep_deploy_pull_plan::{PullSpec, Reason, SiteReport};
 use skep_image_registry::Digest;
 use skep_state::State;
 
-use crate::replica::Replica;
+use crate::{replica::Replica, write::privileges::is_administrator};
+
+/// The fields of a source that [`settings`] hashes itself, or that have no effect on a release's content.
+const NOT_FOR_RENDERING: [&str; 25] = [
+    "git",
+    "oci",
+    "snapshot",
+    "bundle",
+    "channel",
+    "site",
+    "folder",
+    "server",
+    "path",
+    "keys",
+    "secretName",
+    "valuesSecretName",
+    "valuesFiles",
+    "serviceAccountName",
+    "dependsOn",
+    "interval",
+    "timeout",
+    "window",
+    "suspend",
+    "mendDrift",
+    "rollbackOnFailure",
+    "upgradeSkep",
+    "keepDropped",
+    "deleteClaims",
+    "deleteDefinitions",
+];
 
 /// The spec without its work.
 pub(super) fn of(
@@ -20,28 +49,6 @@ pub(super) fn of(
 ) -> Result<PullSpec, String> {
     let state = &replica.view();
     let meta = &app.metadata;
-    let texts = |field: &str, name: &str| -> Result<Option<BTreeMap<String, String>>, String> {
-        if name.is_empty() {
-            return Ok(None);
-        }
-        let secret = state.get::<Secret>(&ObjectKey::new(&meta.namespace, name));
-        let secret = secret.filter(|secret| !crate::join::is_own(secret));
-        let secret = secret.ok_or_else(|| {
-            format!(
-                "spec.source.{field}: there is no Secret {name} in {}",
-                meta.namespace
-            )
-        })?;
-        let text = |key: &String| {
-            let text =
-                skep_api::yaml::decode(&secret.bytes(key).unwrap_or_default()).map(|text| text.to_string());
-            Ok((
-                key.clone(),
-                text.map_err(|problem| format!("the key {key} of the Secret {name}: {problem}"))?,
-            ))
-        };
-        secret.data.keys().map(text).collect::<Result<_, _>>().map(Some)
-    };
     let account = &source.service_account_name;
     if state
         .object(Kind::ServiceAccount, &ObjectKey::new(&meta.namespace, account))
@@ -52,24 +59,37 @@ pub(super) fn of(
             meta.namespace
         ));
     }
-    let mut credentials = texts("secretName", &source.secret_name)?.unwrap_or_default();
-    credentials.remove("webhook");
     let kind = if source.folder.is_empty() {
         "pull"
     } else {
         "folder"
     };
     let directory = crate::client_process::scratch_root().join(format!("skep-{kind}-{}", meta.uid));
-    Ok(PullSpec {
+    let mut spec = PullSpec {
         namespace: meta.namespace.clone(),
         name: meta.name.clone(),
         source: source.clone(),
-        credentials,
-        values: texts("valuesSecretName", &source.values_secret_name)?,
         report: (!source.site.is_empty()).then(|| report(state, replica.store.cluster_id(), app)),
         directory,
-        work: None,
-    })
+        allowed_sources: allowed_sources(state, &ObjectKey::new(&meta.namespace, account)),
+        ..PullSpec::default()
+    };
+    spec.resolve(&|kind, name| {
+        let object = state
+            .object(kind, &ObjectKey::new(&meta.namespace, name))?
+            .as_ref();
+        Some(object).filter(|object| !Secret::from_object(object).is_some_and(crate::join::is_own))
+    })?;
+    Ok(spec)
+}
+
+/// The files of a source may name the locations that its account could name in an Application.
+fn allowed_sources(state: &State, account: &ObjectKey) -> Vec<String> {
+    if is_administrator(state, &User::of_service_account(account), Kind::Application) {
+        return vec![grants::ALL.to_owned()];
+    }
+    let granted = Grants::of(state, &account.namespace).entries(Setting::Sources);
+    granted.map(str::to_owned).collect()
 }
 
 /// A site's state for its channel. `Unreachable` is omitted: it is stale on delivery.
@@ -133,10 +153,22 @@ pub(super) fn settings(spec: &PullSpec) -> String {
     );
     let upgrade = if source.upgrade_skep { "-upgrade" } else { "" };
     format!(
-        "{}-{}{upgrade}",
+        "{}-{}{}{upgrade}",
         hash(&(source.location(), &source.git, &source.path)),
-        hash(&rest)
+        hash(&rest),
+        rendering(spec)
     )
+}
+
+/// Empty without settings of format 21, so that the upgrade to it installs nothing again.
+fn rendering(spec: &PullSpec) -> String {
+    let source = serde_json::json!(spec.source);
+    let fields = source.as_object().into_iter().flatten();
+    let fields = Vec::from_iter(fields.filter(|(name, _)| !NOT_FOR_RENDERING.contains(&name.as_str())));
+    if fields.is_empty() {
+        return String::new();
+    }
+    hash(&(fields, &spec.values_from, &spec.variables, &spec.age_keys))
 }
 
 pub(super) fn hash(value: &impl Serialize) -> String {
