@@ -269,6 +269,9 @@ fn each_server_sends_its_own_metrics_and_a_new_leader_goes_on_with_the_clusters(
     for server in ["s0", "s1", "s2"] {
         receiver.awaits("service.instance.id", server, 1);
     }
+    let [of_server, _] = receiver.items("service.instance.id", "s0");
+    assert!(of_server[0]["service.namespace"].is_string());
+    assert_eq!(of_server[0]["service.namespace"], of_server[0]["k8s.cluster.uid"]);
     let leader = cluster.leader();
     cluster.servers[leader].kill();
     cluster.ok(&words("create namespace later"));
@@ -368,4 +371,23 @@ fn mistakes_in_an_export_name_their_field() {
     ] {
         assert_contains(&refusal, part);
     }
+}
+
+#[test]
+fn metrics_stay_with_one_pod_of_a_service() {
+    let cluster = Cluster::start();
+    for name in ["a", "b", "c"] {
+        cluster.apply(&pod("default", name, "exec busybox httpd -f -vv -p 4318"));
+        cluster.ok(&["wait", "pod", name, "--for=condition=Ready", "--timeout=120s"]);
+    }
+    cluster.apply(
+        "---\n{apiVersion: v1, kind: Service, metadata: {name: agent}, spec: {selector: {app: till}, ports: [{port: 4318}]}}\n\
+         ---\n{apiVersion: skep.io/v1, kind: TelemetryExport, metadata: {name: agent}, \
+         spec: {endpoint: 'http://agent.default.svc:4318', signals: [Metrics], metrics: [skep_store_is_leader], interval: 1s}}\n",
+    );
+    let requests = |name: &str| cluster.ok(&["logs", name]).matches("url:/v1/metrics").count();
+    eventually("the oldest pod has requests", SOON, || {
+        (requests("a") >= 5).then_some(())
+    });
+    assert_eq!(["b", "c"].map(requests), [0, 0]);
 }

@@ -23,6 +23,8 @@ pub(crate) enum Route {
     Direct,
     /// To a ready pod behind this port of a Service.
     Service(ObjectKey, u16),
+    /// As `Service`, for a receiver with state: always to the oldest ready pod.
+    OldestPod(ObjectKey, u16),
     Pod(ObjectKey, u16),
 }
 
@@ -59,6 +61,7 @@ pub(crate) async fn send(
     let tunnel = match route {
         Route::Direct => return skep_http::fetch(request, options).await,
         Route::Service(service, port) => tunnel::to_service(streams, service, *port, Addresses::Any).boxed(),
+        Route::OldestPod(service, port) => tunnel::to_oldest_pod(streams, service, *port).boxed(),
         Route::Pod(pod, port) => to_pod(streams, pod, *port)
             .map_err(|status| status.message().to_owned())
             .boxed(),

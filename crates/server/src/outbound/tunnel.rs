@@ -5,7 +5,7 @@ use std::{future::ready, io, sync::Arc};
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use rand::seq::SliceRandom;
-use skep_api::ObjectKey;
+use skep_api::{ObjectKey, Pod};
 use skep_controllers::ready_pods;
 use skep_http::Connection;
 use skep_proto::{ExecInput, PortForwardStart, exec_input::Input, exec_output::Output};
@@ -95,6 +95,34 @@ pub(super) async fn to_service(
 ) -> Result<Connection, String> {
     let mut pods = ready_pods(&streams.replica.view(), service, port)?;
     pods.shuffle(&mut rand::rng());
+    to_first(streams, service, pods, addresses).await
+}
+
+/// Every server chooses the same pod, and further pods do not change the choice.
+pub(super) async fn to_oldest_pod(
+    streams: &Arc<Streams>,
+    service: &ObjectKey,
+    port: u16,
+) -> Result<Connection, String> {
+    let state = streams.replica.view();
+    let mut pods = ready_pods(&state, service, port)?;
+    pods.sort_by_cached_key(|(key, _)| {
+        (
+            state.get::<Pod>(key).map(|pod| pod.metadata.creation_timestamp),
+            key.clone(),
+        )
+    });
+    drop(state);
+    to_first(streams, service, pods, Addresses::Any).await
+}
+
+/// To the first of a Service's pods that accepts.
+async fn to_first(
+    streams: &Arc<Streams>,
+    service: &ObjectKey,
+    mut pods: Vec<(ObjectKey, u16)>,
+    addresses: Addresses,
+) -> Result<Connection, String> {
     pods.truncate(PODS_TRIED_MAX);
     let mut why = format!("service {service} has no ready pod");
     for (pod, port) in pods {

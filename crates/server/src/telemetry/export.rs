@@ -133,6 +133,16 @@ impl Export {
         attributes
     }
 
+    /// Those of skep's own data. Receivers tell instances apart by the three `service.*` attributes alone.
+    pub(super) fn own_attributes(&self) -> Attributes {
+        let mut attributes = self.attributes();
+        let cluster = self.handles.replica.store.cluster_id();
+        attributes
+            .entry("service.namespace".to_owned())
+            .or_insert_with(|| cluster.to_owned());
+        attributes
+    }
+
     /// Empty for the server of a single machine.
     pub(super) fn server(&self) -> String {
         String::from_iter(
@@ -273,7 +283,11 @@ impl Receiver for Link {
             timeout: REQUEST_TIMEOUT,
             ..Options::default()
         };
-        let route = Route::of_url(request.uri());
+        let route = match Route::of_url(request.uri()) {
+            // A receiver that turns sums into differences needs all points of a series.
+            Route::Service(service, port) if self.1 == Signal::Metrics => Route::OldestPod(service, port),
+            route => route,
+        };
         let sending = outbound::send(&export.handles.streams, &route, request, &options);
         // A request can be a task of its own, which must not outlive the export.
         match export.stop.run_until_cancelled(sending).await {

@@ -37,7 +37,7 @@ impl Export {
             );
             for (families, instance) in [of_server].into_iter().chain(of_cluster) {
                 let scraper = scraper.clone();
-                let mut converter = Converter::new(&self.attributes(), instance, &spec.metrics, now());
+                let mut converter = Converter::new(&self.own_attributes(), instance, &spec.metrics, now());
                 let batches =
                     blocking::spawn(move || scraper(families, &mut converter).map(|()| converter.finish()));
                 self.submit(
@@ -72,7 +72,7 @@ impl Export {
                         && spec.covers(&event.metadata.namespace)
                 };
                 let batches = logs::of_events(
-                    &self.attributes(),
+                    &self.own_attributes(),
                     state.list::<Event>(None).filter(is_new),
                     now(),
                 );
@@ -92,7 +92,8 @@ impl Export {
             goes_on = self.pause(BATCH_DELAY).await;
             let lines = tap.take();
             if self.spec().has(Signal::Audit) && !lines.is_empty() {
-                let batches = blocking::long(|| logs::of_audit(&self.attributes(), &self.server(), &lines));
+                let batches =
+                    blocking::long(|| logs::of_audit(&self.own_attributes(), &self.server(), &lines));
                 self.submit(Signal::Audit, batches).await;
             }
         }
