@@ -1,5 +1,6 @@
 //! Applications that the cluster pulls: from a real Git server over HTTPS and SSH, from Debian's registry, a URL and a stick.
 
+mod accounts;
 mod safety;
 
 use std::{
