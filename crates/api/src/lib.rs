@@ -55,6 +55,7 @@ mod time;
 pub mod tunnels;
 pub mod validate;
 mod value;
+mod version_range;
 pub mod well_known;
 mod wire;
 mod workload;
@@ -81,6 +82,7 @@ pub use selector::{LabelSelector, LabelSelectorOperator, LabelSelectorRequiremen
 pub use shared::Shared;
 pub use suggest::closest;
 pub use time::{MicroTime, Time};
+pub use version_range::VersionRange;
 pub use wire::{Struct, StructError};
 
 /// True if the field has its default value, and is therefore not serialized.

@@ -8,18 +8,20 @@ use serde::{
 };
 use serde_json::{Map, Number, Value};
 
-/// A document that was checked for duplicate keys.
-pub(super) struct Document(pub(super) Value);
+/// A document without duplicate keys, unless the `LAST_WINS`.
+pub(super) struct Document<const LAST_WINS: bool = false>(pub(super) Value);
 
-impl<'de> Deserialize<'de> for Document {
+impl<'de, const LAST_WINS: bool> Deserialize<'de> for Document<LAST_WINS> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(DocumentVisitor).map(Self)
+        deserializer
+            .deserialize_any(DocumentVisitor::<LAST_WINS>)
+            .map(Self)
     }
 }
 
-struct DocumentVisitor;
+struct DocumentVisitor<const LAST_WINS: bool>;
 
-impl<'de> Visitor<'de> for DocumentVisitor {
+impl<'de, const LAST_WINS: bool> Visitor<'de> for DocumentVisitor<LAST_WINS> {
     type Value = Value;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -67,7 +69,7 @@ impl<'de> Visitor<'de> for DocumentVisitor {
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Value, A::Error> {
         let mut list = Vec::new();
-        while let Some(Document(item)) = items.next_element()? {
+        while let Some(Document(item)) = items.next_element::<Document<LAST_WINS>>()? {
             list.push(item);
         }
         Ok(Value::Array(list))
@@ -76,10 +78,10 @@ impl<'de> Visitor<'de> for DocumentVisitor {
     fn visit_map<A: MapAccess<'de>>(self, mut entries: A) -> Result<Value, A::Error> {
         let mut map = Map::new();
         while let Some(key) = entries.next_key::<String>()? {
-            if map.contains_key(&key) {
+            if !LAST_WINS && map.contains_key(&key) {
                 return Err(de::Error::custom(format!("duplicate key `{key}`")));
             }
-            let Document(value) = entries.next_value()?;
+            let Document(value) = entries.next_value::<Document<LAST_WINS>>()?;
             map.insert(key, value);
         }
         Ok(Value::Object(map))

@@ -48,6 +48,36 @@ pub fn documents(text: &str) -> Result<Vec<Value>, YamlError> {
     parse(text, Dialect::Kubernetes)
 }
 
+/// As [`documents`], for the values and the output of a chart. Helm takes the last of two equal keys, and an operator's definitions
+/// exceed the usual limits.
+///
+/// # Errors
+/// If the text is malformed.
+pub fn chart_documents(text: &str) -> Result<Vec<Value>, YamlError> {
+    let options = serde_saphyr::options! {
+        duplicate_keys: DuplicateKeyPolicy::LastWins,
+        legacy_octal_numbers: true,
+        with_snippet: false,
+        budget: serde_saphyr::budget! {
+            max_documents: 100_000,
+            max_nodes: 4_000_000,
+            max_events: 16_000_000,
+            enforce_alias_anchor_ratio: false,
+        },
+    };
+    let parsed: Result<Vec<Document<true>>, _> =
+        serde_saphyr::from_multiple_with_options(&without_marks(text), options);
+    // The strict reader locates the fault.
+    let Ok(parsed) = parsed else {
+        return documents(text);
+    };
+    let mut all = Vec::new();
+    for Document(value) in parsed {
+        flatten(value, &mut all);
+    }
+    Ok(all)
+}
+
 fn parse(text: &str, dialect: Dialect) -> Result<Vec<Value>, YamlError> {
     let text = without_marks(text);
     let documents = match json_documents(&text) {
