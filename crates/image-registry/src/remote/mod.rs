@@ -28,7 +28,34 @@ use crate::{
     verified,
 };
 
+/// Bounds a list of tags that never ends.
+const TAGS_MAX: usize = 100_000;
+
 impl Remote {
+    /// The tags of an image's repository, from all pages of the list.
+    pub async fn tags(&self, image: &Reference) -> Result<Vec<String>> {
+        let title = format!("the list of the tags of {}", image.repository());
+        let mut tags = Vec::new();
+        let mut path = "tags/list".to_owned();
+        while tags.len() <= TAGS_MAX {
+            let (head, body) = self.call(&Call::pull(image, path)).await?.into_parts();
+            let page = collect(body, MANIFEST_BYTES_MAX, &title).await?;
+            let page: serde_json::Value =
+                serde_json::from_slice(&page).map_err(|_| Error::Invalid(format!("{title} is not JSON")))?;
+            let count = tags.len();
+            let listed = page["tags"].as_array().into_iter().flatten();
+            tags.extend(listed.filter_map(|tag| Some(tag.as_str()?.to_owned())));
+            let next = header(&head.headers, "link").and_then(|link| link.split_once('?')?.1.split_once('>'));
+            match next.filter(|_| tags.len() > count) {
+                Some((query, _)) => path = format!("tags/list?{query}"),
+                None => return Ok(tags),
+            }
+        }
+        Err(Error::Invalid(format!(
+            "{title} has more than {TAGS_MAX} entries"
+        )))
+    }
+
     /// False also for a refusal: the response to a GET has the reason.
     async fn is_current(&self, image: &Reference, path: &str, digest: Digest) -> Result<bool> {
         let call = Call::head(image, path.to_owned()).header("accept", media_type::MANIFESTS.join(", "));
