@@ -70,7 +70,24 @@ fn other_file(origin: &str, document: &Value) -> Option<String> {
         || !has("kind") && matches!(file, "kustomization.yaml" | "kustomization.yml" | "Kustomization");
     let is_chart = file == "Chart.yaml" && !has("kind") && has("name");
     let is_compose = document["services"].is_object() && !has("kind");
-    if is_kustomization {
+    let group = document["apiVersion"]
+        .as_str()
+        .and_then(|version| version.split('/').next());
+    let kind = document["kind"].as_str().unwrap_or_default();
+    let program = match (group.unwrap_or_default(), kind) {
+        ("kustomize.toolkit.fluxcd.io" | "helm.toolkit.fluxcd.io" | "source.toolkit.fluxcd.io", _) => {
+            Some("Flux")
+        }
+        ("argoproj.io", "Application" | "ApplicationSet") => Some("Argo CD"),
+        ("helm.cattle.io", _) => Some("k3s' Helm controller"),
+        _ => None,
+    };
+    if let Some(program) = program {
+        Some(format!(
+            "the {kind} {} needs {program}: install that, or rewrite the files with `skep convert --to application`",
+            document["metadata"]["name"].as_str().unwrap_or("?")
+        ))
+    } else if is_kustomization {
         Some(format!(
             "is a kustomization, from which manifests are made: `skep apply -k {directory}`"
         ))
