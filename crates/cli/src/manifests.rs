@@ -50,7 +50,7 @@ impl FileArgs {
     pub(crate) fn read(&self, failures: &mut Failures) -> Vec<(String, Vec<Value>)> {
         let mut files = Vec::new();
         if let Some(directory) = &self.kustomize {
-            let built = failures.keep(skep_deploy_kustomize::build(directory).map_err(anyhow::Error::from));
+            let built = failures.keep(skep_deploy_render::kustomize::build(directory));
             files.extend(built.map(|values| (directory.display().to_string(), values)));
         }
         files.extend(manifests::read(&self.files, self.recursive, |error| {

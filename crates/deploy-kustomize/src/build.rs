@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 use skep_api::Kind;
 
 use crate::{
-    BuildError, Step, directory::Directory, each, fields, generate, kustomization::Kustomization, references,
-    resource::Resource, transform::transform,
+    BuildError, LIMIT, Step, directory::Directory, each, fields, generate, kustomization::Kustomization,
+    references, resource::Resource, transform::transform,
 };
 
 /// The most kustomizations in one build; each inclusion counts.
@@ -96,7 +96,7 @@ impl Builder {
         for entry in file.resources.iter().chain(&file.bases) {
             resources.extend(self.include(directory, entry)?);
             if resources.len() > RESOURCES_MAX {
-                return Err(here(format!("resources: are more than {RESOURCES_MAX} objects")));
+                return Err(here(format!("{LIMIT} {RESOURCES_MAX} objects")));
             }
         }
         run_generators(&file, directory, resources).map_err(here)?;
@@ -126,9 +126,7 @@ impl Builder {
         self.stack.push(directory.root.clone());
         self.layers += 1;
         if self.layers > LAYERS_MAX || self.stack.len() > DEPTH_MAX {
-            return Err(format!(
-                "a build may include {LAYERS_MAX} kustomizations, {DEPTH_MAX} deep"
-            ));
+            return Err(format!("{LIMIT} {LAYERS_MAX} kustomizations, {DEPTH_MAX} deep"));
         }
         let file = Kustomization::parse(directory.documents(directory.file_name)?)?;
         let stated = if file.kind.is_empty() {

@@ -8,7 +8,7 @@ use std::{
 use serde_json::Value;
 use skep_api::yaml;
 
-use crate::{BuildError, Step};
+use crate::{BuildError, NEEDS_KUSTOMIZE, Step};
 
 const FILE_NAMES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
 
@@ -103,7 +103,7 @@ fn canonical(path: &Path, as_written: &str) -> Step<PathBuf> {
         .any(|mark| as_written.contains(mark));
     path.canonicalize().map_err(|error| {
         if is_remote {
-            "is not fetched: download it, and name the copy".to_owned()
+            format!("is remote, and {NEEDS_KUSTOMIZE}")
         } else {
             format!("cannot be read: {error}")
         }

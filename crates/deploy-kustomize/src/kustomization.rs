@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::Step;
+use crate::{NEEDS_KUSTOMIZE, Step};
 
 /// Fields of kustomize that are not implemented.
 const UNSUPPORTED: [&str; 12] = [
@@ -203,9 +203,7 @@ impl Kustomization {
         });
         for (name, value) in &fields {
             if UNSUPPORTED.contains(&name.as_str()) {
-                return Err(format!(
-                    "{name}: is not implemented by skep: use `kubectl kustomize DIRECTORY | skep apply -f -`"
-                ));
+                return Err(format!("{name}: {NEEDS_KUSTOMIZE}"));
             }
             // serde's errors name no field, so each is tried alone.
             Self::deserialize(json!({ name: value })).map_err(|error| format!("{name}: {error}"))?;

@@ -1,6 +1,7 @@
 //! Builds a kustomization into documents, as `kubectl kustomize` does.
 //!
-//! Only local files are read, and no program is run. Fields that are not implemented are refused by name.
+//! Only local files are read, and no program is run. Fields that are not implemented are refused by name, and
+//! `skep-deploy-render` then runs kustomize.
 
 mod build;
 mod directory;
@@ -20,6 +21,9 @@ use std::path::PathBuf;
 
 pub use build::{build, build_within};
 
+const NEEDS_KUSTOMIZE: &str = "needs the program kustomize";
+const LIMIT: &str = "a build may include";
+
 /// Why a kustomization cannot be built.
 #[derive(Debug, thiserror::Error)]
 #[error("{}: {problem}", file.display())]
@@ -28,6 +32,18 @@ pub struct BuildError {
     pub file: PathBuf,
     /// The field and what is wrong with it.
     pub problem: String,
+}
+
+impl BuildError {
+    /// True if the kustomization may be right, and uses something that only kustomize has.
+    pub fn needs_kustomize(&self) -> bool {
+        self.problem.ends_with(NEEDS_KUSTOMIZE)
+    }
+
+    /// True if the build is too large for any reader.
+    pub fn exceeds_limit(&self) -> bool {
+        self.problem.starts_with(LIMIT)
+    }
 }
 
 /// The result of one step; the error becomes [`BuildError::problem`].

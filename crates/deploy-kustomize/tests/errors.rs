@@ -57,14 +57,14 @@ fn each_problem_names_its_field() {
     ];
     expect![[r#"
         should be one mapping, such as `resources: [app.yaml]`
-        helmCharts: is not implemented by skep: use `kubectl kustomize DIRECTORY | skep apply -f -`
+        helmCharts: needs the program kustomize
         kind: is Component, should be Kustomization: `resources` lists Kustomizations, `components` Components
         images: unknown field `tag`, expected one of `name`, `newName`, `newTag`, `digest`
         includes itself, directly or through other kustomizations
         has no kustomization.yaml; -f reads a directory of plain manifests
         resources: `b.yaml` cannot be read: No such file or directory (os error 2)
         resources: ConfigMap a appears more than once; `patches` changes an included object
-        resources: `https://example.com/app.yaml` is not fetched: download it, and name the copy
+        resources: `https://example.com/app.yaml` is remote, and needs the program kustomize
         secretGenerator[0]: `../outside.txt` lies outside the kustomization's directory: move it in, or name a directory with a kustomization of its own
         secretGenerator[0]: `link` lies outside the kustomization's directory: move it in, or name a directory with a kustomization of its own
         secretGenerator[0]: literals[0]: should be KEY=VALUE

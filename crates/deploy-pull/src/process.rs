@@ -59,7 +59,14 @@ fn limit(spec: &PullSpec) -> anyhow::Result<()> {
 /// The causes go into the application's status, its events and the server's log.
 async fn redacted_work(spec: &PullSpec, work: &Work, access: &Access) -> anyhow::Result<PullResponse> {
     let reporter = Arc::new(QuietReporter {
-        redactor: Redactor::of(spec.values.iter().flat_map(|values| values.values())),
+        redactor: Redactor::of(
+            spec.values
+                .iter()
+                .flat_map(|values| values.values())
+                .chain(&spec.secret_texts),
+        )
+        .with_values(&spec.secret_texts)
+        .with_values(&spec.age_keys),
         warnings: Mutex::default(),
     });
     let ctx = frame::connect(&spec.directory, access, &spec.namespace, reporter.clone())?;

@@ -16,6 +16,9 @@ const WARNING: &str = "Warning: ";
 /// Bounds the warnings of one event, counted as the lines that a command would print.
 const WARNINGS_BYTES_MAX: usize = 2000;
 
+/// Secret values besides those of the site's files. A process serves one application.
+static HIDDEN: Mutex<Vec<String>> = Mutex::new(Vec::new());
+
 /// Drops progress, writes the causes of a failure to standard error, and collects warnings for the response.
 #[derive(Debug)]
 pub(crate) struct QuietReporter {
@@ -56,12 +59,19 @@ impl Reporter for QuietReporter {
     }
 
     fn redact(&self, message: &str) -> String {
-        self.redactor.redact(message)
+        let hidden = HIDDEN.locked();
+        // Unless they are hidden in one pass, a short value would break up a longer one that contains it.
+        self.redactor.with_values(&hidden).redact(message)
     }
 
     fn meter(&self, _: &str) -> Meter {
         Box::new(|_, _| {})
     }
+}
+
+/// Hides a value in all later messages.
+pub(crate) fn hide(value: &str) {
+    HIDDEN.locked().push(value.to_owned());
 }
 
 /// Escapes control characters, as the text quotes a source that is not trusted.

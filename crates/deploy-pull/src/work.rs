@@ -90,7 +90,7 @@ pub(crate) async fn work_in_cluster(ctx: &Context, spec: &PullSpec, work: &Work)
         title,
     };
     let installed = match &fetched {
-        Fetched::Tree(root) => pull.tree(root, may_switch).await,
+        Fetched::Tree(root) => pull.tree(root, may_switch).await.map(drop),
         Fetched::Bundles(chain) => pull.bundles(chain, may_switch).await,
     };
     match installed {

@@ -29,6 +29,14 @@ impl Redactor {
         redactor
     }
 
+    /// Also hides these values, each as a whole.
+    pub fn with_values(&self, values: &[String]) -> Self {
+        let mut redactor = self.clone();
+        values.iter().for_each(|value| redactor.add(value));
+        redactor.0.sort_by_key(|value| Reverse(value.len()));
+        redactor
+    }
+
     /// Replaces each value by `***`.
     pub fn redact(&self, message: &str) -> String {
         self.0

@@ -1,7 +1,6 @@
 //! Renders a fetched revision with the site's values, and installs it.
 
 mod chart;
-mod ignore;
 mod tree;
 
 use anyhow::{Context as _, ensure};

@@ -1,33 +1,27 @@
 //! Renders and installs the files of a repository or an artifact. Nothing outside the tree is read.
 
 use std::{
-    fs,
     path::{Path, PathBuf},
     time::Duration,
 };
 
 use anyhow::{Context as _, ensure};
 use serde_json::Value;
-use skep_api::{Application, ApplicationSource, Kind, ReleaseMethod, stack::SERVICE};
-use skep_client::{errors, live, reads::Listing};
+use skep_api::{Application, ApplicationSource, Kind, ReleaseMethod, SourceType, stack::SERVICE};
+use skep_client::{format::object_name, live, reads::Listing};
 use skep_deploy::{
     app::{Content, Origin},
-    manifests::{self, has_manifest_extension},
     release::{self, Request, Siblings},
-    stack::{
-        self, DeployOptions, Survey,
-        project::{DEFAULT_FILES, load_confined},
-    },
+    stack::{self, DeployOptions, Survey, project::load_confined},
 };
 use skep_deploy_compose::Options;
+use skep_deploy_render::{NotFetched, Offline, Remote, Renderer, block_on, refuse_encrypted, source_type};
 
-use super::{Pull, ignore::Ignored};
-use crate::reporter::write_stderr;
+use super::Pull;
+use crate::reporter::{hide, write_stderr};
 
 /// For a chart's templates, which can loop.
 const RENDER_TIMEOUT: Duration = Duration::from_secs(120);
-
-const CHART: &str = "Chart.yaml";
 
 /// The files of one revision of a source.
 struct Checkout<'a> {
@@ -40,37 +34,57 @@ impl Siblings for Checkout<'_> {
         let is_same = |other: &&ApplicationSource| {
             other.location() == self.source.location() && other.git == self.source.git
         };
-        let path = path_of(app.spec.source.as_ref().filter(is_same)?);
-        render(&path, self.root, &app.metadata.namespace)
+        let source = app
+            .spec
+            .source
+            .as_ref()
+            .filter(is_same)
+            .filter(|source| source.chart.is_none())?;
+        let root = self.root;
+        let kind = match type_of(root, source, app) {
+            Ok(SourceType::Helm | SourceType::Compose) => return None,
+            Ok(kind) => kind,
+            // Git has no empty directories: its last file may have moved.
+            Err(_) if !root.join(&source.path).exists() => return Some(Ok(Vec::new())),
+            Err(error) => return Some(Err(error)),
+        };
+        let namespace = app.metadata.namespace.as_str();
+        let has_variable = |object: &Value| {
+            ["name", "namespace"].iter().any(|field| {
+                object["metadata"][field]
+                    .as_str()
+                    .is_some_and(|text| text.contains("${"))
+            })
+        };
+        // The logins and variables of another application are not known here.
+        match block_on(async move || {
+            Renderer::preview(root, source, namespace, &Offline)
+                .manifests(kind)
+                .await
+        }) {
+            Err(error) if error.is::<NotFetched>() => None,
+            Ok(objects) if objects.iter().any(has_variable) => None,
+            rendered => Some(rendered),
+        }
     }
 }
 
 impl Pull<'_> {
     /// Without `may_switch`, it only renders: a fault shows before the window opens.
-    pub(crate) async fn tree(&self, root: &Path, may_switch: bool) -> anyhow::Result<()> {
+    pub(crate) async fn tree(&self, root: &Path, may_switch: bool) -> anyhow::Result<SourceType> {
         // Messages then name files as the repository does.
         std::env::set_current_dir(root)?;
         let source = &self.spec.source;
         let path = path_of(source);
-        ensure!(
-            path.exists(),
-            "there is no {} in the source, and nothing was deleted: see spec.source.path",
-            path.display()
-        );
-        let is_chart = has(&path, &[CHART]);
-        ensure!(
-            is_chart || source.values_files.is_empty(),
-            "spec.source.valuesFiles is for charts, and {} has no Chart.yaml",
-            path.display()
-        );
-        let content = if is_chart {
-            tokio::time::timeout(RENDER_TIMEOUT, self.chart(&path))
+        let kind = type_of(root, source, &self.app)?;
+        let content = match kind {
+            SourceType::Helm => tokio::time::timeout(RENDER_TIMEOUT, self.chart(&path))
                 .await
-                .context("the chart is not rendered after 2 minutes")??
-        } else if let Some(manifests) = render(&path, root, &self.spec.namespace) {
-            self.manifests(manifests?)?
-        } else {
-            return self.compose(&path, root, may_switch).await;
+                .context("the chart is not rendered after 2 minutes")??,
+            SourceType::Compose => return self.compose(&path, root, may_switch).await.map(|()| kind),
+            SourceType::Manifests | SourceType::Kustomize => {
+                self.manifests(self.renderer(root, &Offline).manifests(kind).await?)?
+            }
         };
         if may_switch {
             let request = Request {
@@ -79,7 +93,20 @@ impl Pull<'_> {
             };
             release::install(self.ctx, request, &self.options).await?;
         }
-        Ok(())
+        Ok(kind)
+    }
+
+    pub(super) fn renderer<'a>(&'a self, root: &'a Path, remote: &'a dyn Remote) -> Renderer<'a> {
+        Renderer {
+            root,
+            source: &self.spec.source,
+            namespace: &self.spec.namespace,
+            variables: &self.spec.variables,
+            age_keys: &self.spec.age_keys,
+            remote,
+            on_decrypted: &hide,
+            is_preview: false,
+        }
     }
 
     fn manifests(&self, mut manifests: Vec<Value>) -> anyhow::Result<Content> {
@@ -147,6 +174,9 @@ impl Pull<'_> {
             site: survey.site.clone(),
             ..Options::default()
         })?;
+        for object in &converted.objects {
+            refuse_encrypted(&object_name(object), object)?;
+        }
         if !may_switch {
             return Ok(());
         }
@@ -186,98 +216,20 @@ fn path_of(source: &ApplicationSource) -> PathBuf {
     PathBuf::from(if source.path.is_empty() { "." } else { &source.path })
 }
 
-fn has(directory: &Path, names: &[&str]) -> bool {
-    names.iter().any(|name| directory.join(name).is_file())
-}
-
-/// The objects of a kustomization or of manifests; `None` for a chart or a Compose project.
-fn render(path: &Path, root: &Path, namespace: &str) -> Option<anyhow::Result<Vec<Value>>> {
-    if has(path, &[CHART]) {
-        None
-    } else if has(
-        path,
-        &["kustomization.yaml", "kustomization.yml", "Kustomization"],
-    ) {
-        Some(kustomize(path, root))
+fn type_of(root: &Path, source: &ApplicationSource, app: &Application) -> anyhow::Result<SourceType> {
+    let status = app.status.source.as_ref();
+    let stored = status.and_then(|status| status.r#type);
+    let has_pulled = status.is_some_and(|status| !status.revision.is_empty());
+    let Some(deployed) = app.spec.deployed().filter(|_| stored.is_none() && has_pulled) else {
+        return source_type(root, source, stored);
+    };
+    // Before format 21 no type was stored, and the record does not distinguish manifests from a kustomization.
+    let after = |earlier| source_type(root, source, Some(earlier));
+    if deployed.method == ReleaseMethod::Stack {
+        after(SourceType::Compose)
+    } else if app.spec.charts.is_empty() {
+        after(SourceType::Kustomize).or_else(|_| after(SourceType::Manifests))
     } else {
-        let is_compose = has(path, &DEFAULT_FILES) || is_compose_file(path);
-        (!is_compose).then(|| read_manifests(path, namespace))
+        after(SourceType::Helm)
     }
-}
-
-fn kustomize(path: &Path, root: &Path) -> anyhow::Result<Vec<Value>> {
-    let inside = format!("{}/", root.canonicalize()?.display());
-    skep_deploy_kustomize::build_within(path, root)
-        .map_err(|error| anyhow::anyhow!("{}", error.to_string().replace(&inside, "")))
-}
-
-fn is_compose_file(path: &Path) -> bool {
-    path.is_file()
-        && path
-            .file_name()
-            .is_some_and(|name| name.to_string_lossy().contains("compose"))
-}
-
-/// With subdirectories, except ignored and hidden ones such as `.github`. Extensions count in any case: the objects of a skipped file are pruned.
-fn read_manifests(path: &Path, namespace: &str) -> anyhow::Result<Vec<Value>> {
-    let mut pending = vec![path.to_owned()];
-    let mut files = Vec::new();
-    let mut ignored = Ignored::new(Path::new("."));
-    while let Some(path) = pending.pop() {
-        if !path.is_dir() {
-            files.extend(has_manifest_extension(&path).then(|| {
-                Path::new(".")
-                    .join(path)
-                    .to_string_lossy()
-                    .replacen("././", "./", 1)
-            }));
-            continue;
-        }
-        for entry in fs::read_dir(&path)? {
-            let entry = entry?;
-            if ignored.contains(&entry.path())? {
-                continue;
-            }
-            // A link to a directory could form a cycle, and leaving it out would drop its objects.
-            let is_hidden = entry.file_name().as_encoded_bytes().starts_with(b".");
-            ensure!(
-                is_hidden || !entry.file_type()?.is_symlink() || !entry.path().is_dir(),
-                "{} is a link to a directory: name that directory in a kustomization",
-                entry.path().display()
-            );
-            pending.extend((!is_hidden).then(|| entry.path()));
-        }
-    }
-    files.sort();
-    let mut is_complete = true;
-    let read = manifests::read(&files, false, |error| {
-        is_complete = false;
-        write_stderr(&format!("{}\n", errors::describe(error)));
-    });
-    ensure!(is_complete, "not all files could be read");
-    let mut seen = std::collections::BTreeMap::new();
-    for (file, documents) in &read {
-        let is_object = |document: &Value| document["kind"].is_string() && document["apiVersion"].is_string();
-        ensure!(
-            documents.iter().all(is_object),
-            "{file} is no manifest: move it, or name the directory of the manifests in spec.source.path"
-        );
-        for document in documents {
-            let text = |pointer| document.pointer(pointer).and_then(Value::as_str);
-            let group = text("/apiVersion").and_then(|version| Some(version.split_once('/')?.0));
-            let identity = (
-                group,
-                text("/kind"),
-                text("/metadata/namespace").unwrap_or(namespace),
-                text("/metadata/name"),
-            );
-            if let Some(other) = seen.insert(identity, file) {
-                anyhow::bail!(
-                    "{} is in {other} and again in {file}: keep one",
-                    skep_client::format::object_name(document)
-                );
-            }
-        }
-    }
-    Ok(read.into_iter().flat_map(|(_, documents)| documents).collect())
 }

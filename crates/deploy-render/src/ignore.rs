@@ -7,7 +7,8 @@ use std::{
 
 use anyhow::Context as _;
 use glob::{MatchOptions, Pattern};
-use skep_client::text::read_text;
+
+use crate::files::read_text;
 
 const FILES: [&str; 2] = [".sourceignore", ".fleetignore"];
 
@@ -17,7 +18,7 @@ const OPTIONS: MatchOptions = MatchOptions {
     require_literal_leading_dot: false,
 };
 
-pub(super) struct Ignored<'a> {
+pub(crate) struct Ignored<'a> {
     root: &'a Path,
     /// The ignore files that have been read, by their directory.
     rules: BTreeMap<PathBuf, Vec<Rule>>,
@@ -30,7 +31,7 @@ struct Rule {
 }
 
 impl<'a> Ignored<'a> {
-    pub(super) fn new(root: &'a Path) -> Self {
+    pub(crate) fn new(root: &'a Path) -> Self {
         Self {
             root,
             rules: BTreeMap::new(),
@@ -38,7 +39,7 @@ impl<'a> Ignored<'a> {
     }
 
     /// For a path from the root, in a directory that is not ignored. The last matching line of the nearest file decides.
-    pub(super) fn contains(&mut self, path: &Path) -> anyhow::Result<bool> {
+    pub(crate) fn contains(&mut self, path: &Path) -> anyhow::Result<bool> {
         let path = PathBuf::from_iter(path.components().filter(|part| *part != Component::CurDir));
         let is_directory = self.root.join(&path).is_dir();
         for directory in path.ancestors().skip(1) {
