@@ -4,6 +4,7 @@
 //! `google.protobuf.Struct`, and on the log. [`Object`] is one of any kind; [`Resource`] is what the built-in kinds share.
 
 pub mod admit;
+mod application_tree;
 mod author;
 pub mod autoscaling;
 mod cidr;

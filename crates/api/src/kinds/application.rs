@@ -4,7 +4,10 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ApplicationSource, Condition, Kind, ObjectKey, ObjectMeta, SourceStatus, Time, is_default};
+use crate::{
+    ApplicationSource, Condition, ConditionStatus, Kind, ObjectKey, ObjectMeta, SourceStatus, Time,
+    is_default,
+};
 
 /// The objects that a bundle, chart, stack or set of manifests has installed, with its last releases. The installing commands write it;
 /// with a `source`, the cluster pulls its releases.
@@ -22,7 +25,7 @@ pub struct Application {
     pub status: ApplicationStatus,
 }
 
-/// The releases and objects of an application.
+/// The source of an application, and the record of its releases and objects. `apply` and `replace` of a manifest leave the record as it is.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
@@ -126,7 +129,7 @@ pub struct ApplicationObject {
     /// The Helm release that manages it, as `NAMESPACE/NAME`.
     #[serde(skip_serializing_if = "is_default")]
     pub chart: String,
-    /// True if the last release no longer has it, and it was not deleted.
+    /// True if the last release no longer has it, and it was not deleted; also for a hook that need not exist.
     #[serde(skip_serializing_if = "is_default")]
     pub dropped: bool,
 }
@@ -140,7 +143,8 @@ pub struct ApplicationStatus {
     #[serde(skip_serializing_if = "is_default")]
     pub observed_generation: i64,
     /// `Ready`, with the reason `Healthy`, `Empty`, `Installing`, `Failed`, `Incomplete`, `Degraded` or `Progressing`. With a source
-    /// also `Synced`, with `Synced`, `Drifted`, `Waiting`, `Upgrading`, `Absent`, `Unreachable`, `Failed`, `Rejected`, `Misconfigured` or `Suspended`.
+    /// also `Synced`, with `Synced`, `Drifted`, `Progressing`, `DependencyNotReady`, `Waiting`, `Upgrading`, `Absent`, `Unreachable`, `Failed`,
+    /// `Rejected`, `Misconfigured` or `Suspended`. With other applications among its objects also `Prunable`.
     #[serde(skip_serializing_if = "is_default")]
     #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "type")))]
     pub conditions: Vec<Condition>,
@@ -154,8 +158,16 @@ impl Application {
     pub const READY: &str = "Ready";
     /// The type of the condition about its source.
     pub const SYNCED: &str = "Synced";
+    /// The type of the condition that its own objects are healthy, and all its children are [settled](Self::is_settled).
+    pub const PRUNABLE: &str = "Prunable";
     /// Annotation: the number of a pulled release that has yet to prune.
     pub const PRUNE_PENDING: &str = "skep.io/prune-pending";
+    /// Annotation: how far the waves and hooks of an unfinished release have got.
+    pub const SYNC_PROGRESS: &str = "skep.io/sync-progress";
+    /// Annotation: the application that has dropped this one, as `NAMESPACE/NAME`.
+    pub const DROPPED_BY: &str = "skep.io/dropped-by";
+    /// The annotations that are part of the record.
+    pub const RECORD_ANNOTATIONS: [&str; 3] = [Self::PRUNE_PENDING, Self::SYNC_PROGRESS, Self::DROPPED_BY];
 
     /// A subcommand of `skep app` for this application, to quote in advice.
     pub fn command(&self, verb: &str) -> String {
@@ -179,9 +191,11 @@ impl Application {
             .is_some_and(|(noted, last)| noted.parse() == Ok(last.number))
     }
 
-    /// True if that release is healthy.
+    /// True if that release is healthy; its children only have to be settled.
     pub fn is_pruning_due(&self) -> bool {
-        self.has_pending_pruning() && self.health().is_some_and(|health| health.reason == "Healthy")
+        let prunable = Condition::find(&self.status.conditions, Self::PRUNABLE);
+        let is_due = |health| prunable.unwrap_or(health).status == ConditionStatus::True;
+        self.has_pending_pruning() && self.health().is_some_and(is_due)
     }
 }
 

@@ -172,6 +172,15 @@ pub struct SourceStatus {
     /// When that revision was made, if it is signed. An older one is refused, as it may be a replay.
     #[serde(skip_serializing_if = "is_default")]
     pub signed_at: Option<Time>,
+    /// With `git.version`: the `signedAt` of the first installed tag of this minor version. A higher minor version has to be newer.
+    #[serde(skip_serializing_if = "is_default")]
+    pub series_signed_at: Option<Time>,
+    /// A revision on the server's disk that waits for the window or for a sync wave.
+    #[serde(skip_serializing_if = "is_default")]
+    pub fetched: String,
+    /// A hash of the settings and values with which that was fetched.
+    #[serde(skip_serializing_if = "is_default")]
+    pub fetched_settings: String,
     /// The first objects that differ from the last release.
     #[serde(skip_serializing_if = "is_default")]
     pub drift: Vec<String>,
