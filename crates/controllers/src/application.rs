@@ -8,7 +8,7 @@ use skep_state::{State, StateEvent};
 
 use crate::{Context, Controller, Reconciled, pods::status_change};
 
-/// Sets the condition `Ready`. Its keys are those of applications.
+/// Sets the conditions `Ready` and `Prunable`. Its keys are those of applications.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ApplicationController;
 
@@ -34,7 +34,10 @@ impl Controller for ApplicationController {
         let kind = event.kind;
         let key = &*event.key;
         let mut woken = Vec::from_iter((kind == Kind::Application).then(|| key.clone()));
-        let problems = [&event.before, &event.after].map(|object| problem(object.as_deref()));
+        let problems = [&event.before, &event.after].map(|object| {
+            let child = object.as_deref().and_then(Application::from_object);
+            (problem(object.as_deref()), child.map(Application::is_settled))
+        });
         if problems[0] != problems[1] {
             let identity = (
                 key.namespace.as_str(),
@@ -61,20 +64,33 @@ impl Controller for ApplicationController {
         let Some(app) = ctx.state.get::<Application>(key) else {
             return result;
         };
-        let (reason, message) = health(ctx.state, app);
-        let holds = if reason == "Healthy" {
-            ConditionStatus::True
-        } else {
-            ConditionStatus::False
-        };
-        let condition = Condition {
-            last_transition_time: Some(ctx.now.whole_secs()),
-            observed_generation: app.metadata.generation,
-            ..Condition::new(Application::READY, holds, reason, message)
+        let condition = |r#type: &str, (reason, message): (&str, String)| {
+            let holds = if matches!(reason, "Healthy" | "Settled") {
+                ConditionStatus::True
+            } else {
+                ConditionStatus::False
+            };
+            Condition {
+                last_transition_time: Some(ctx.now.whole_secs()),
+                observed_generation: app.metadata.generation,
+                ..Condition::new(r#type, holds, reason, message)
+            }
         };
         let mut status = app.status.clone();
         status.observed_generation = app.metadata.generation;
-        Condition::set(&mut status.conditions, condition);
+        let conditions = &mut status.conditions;
+        Condition::set(
+            conditions,
+            condition(Application::READY, health(ctx.state, app, true)),
+        );
+        if app.children().next().is_some() {
+            Condition::set(
+                conditions,
+                condition(Application::PRUNABLE, prunability(ctx.state, app)),
+            );
+        } else {
+            conditions.retain(|condition| condition.r#type != Application::PRUNABLE);
+        }
         if status != app.status {
             result.changes.push(status_change(Application {
                 metadata: app.metadata.clone(),
@@ -86,13 +102,29 @@ impl Controller for ApplicationController {
     }
 }
 
-/// The reason and the message of the condition.
-fn health(state: &State, app: &Application) -> (&'static str, String) {
+/// The reason and the message of `Prunable`. One crashing child must not stop the pruning of a whole site.
+fn prunability(state: &State, app: &Application) -> (&'static str, String) {
+    let is_unsettled = |key: &ObjectKey| !state.get::<Application>(key).is_some_and(Application::is_settled);
+    match (health(state, app, false), app.children().find(is_unsettled)) {
+        (("Healthy", _), None) => ("Settled", String::new()),
+        (("Healthy", _), Some(key)) => (
+            "ChildNotSynced",
+            format!("the application {key} is not synced, and may yet take over dropped objects"),
+        ),
+        (own, _) => own,
+    }
+}
+
+/// The reason and the message of `Ready`.
+fn health(state: &State, app: &Application, with_children: bool) -> (&'static str, String) {
     let Some(release) = app.spec.releases.last() else {
         return ("Empty", "it has no release".to_owned());
     };
     let number = release.number;
     match release.phase {
+        ReleasePhase::Pending if app.spec.source.as_ref().is_some_and(|source| !source.suspend) => {
+            return ("Installing", format!("release {number} is not complete"));
+        }
         ReleasePhase::Pending => {
             let advice = format!(
                 "if its command has ended, run {} or {}",
@@ -119,6 +151,7 @@ fn health(state: &State, app: &Application) -> (&'static str, String) {
     };
     let current = app.spec.objects.iter().filter(|entry| !entry.dropped);
     let worst = current
+        .filter(|entry| !entry.is_of(Kind::Application) || with_children && app.is_child(entry))
         .rev()
         .filter_map(|entry| Some((judged(entry)?, entry)))
         .max_by_key(|(problem, _)| *problem);
@@ -137,7 +170,11 @@ fn health(state: &State, app: &Application) -> (&'static str, String) {
 }
 
 fn problem(object: Option<&Object>) -> Option<Problem> {
-    match object.map(Object::health) {
+    let health = |object: &Object| match object {
+        Object::Application(child) => child.overall_health(),
+        other => other.health(),
+    };
+    match object.map(health) {
         None => Some(Problem::Missing),
         Some(Health::Failed) => Some(Problem::Failed),
         Some(Health::Updating | Health::Unavailable) => Some(Problem::Unready),
