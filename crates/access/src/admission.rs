@@ -1,12 +1,12 @@
 //! Admission that depends on the author of a write: nobody grants permissions that they do not hold.
 
 use skep_api::{
-    Application, ApplicationObject, ClusterRole, CredentialReference, Kind, Object, ObjectKey, Pod,
-    PolicyRule, RoleRef, SecretSource,
+    Application, ClusterRole, CredentialReference, Kind, Object, ObjectKey, Pod, PolicyRule, RoleRef,
+    SecretSource,
 };
 use skep_state::State;
 
-use crate::{Attributes, Caller, User, allows, rbac, rule, signing_request};
+use crate::{Attributes, Caller, User, allows, application, rbac, rule, signing_request};
 
 /// The most single permissions of a role that are compared with those of its author.
 const PERMISSIONS_MAX: usize = 20_000;
@@ -35,9 +35,9 @@ pub fn admit(
             Ok(())
         }
         (Some(Object::Application(live)), Object::Application(new)) => {
-            check_application(state, user, live, new)
+            application::check(state, user, live, new)
         }
-        (_, Object::Application(new)) => check_application(state, user, &Application::default(), new),
+        (_, Object::Application(new)) => application::check(state, user, &Application::default(), new),
         (_, Object::SecretSource(source)) => check_credential(state, user, source),
         (_, Object::Role(role)) => check_role(state, user, Kind::Role, &role.metadata.key(), &role.rules),
         (Some(Object::ClusterRole(live)), Object::ClusterRole(new)) => {
@@ -74,53 +74,6 @@ fn keep_account(live: &Pod, new: &mut Pod) {
     }
     if new.image_pull_secrets.is_empty() {
         new.image_pull_secrets.clone_from(&live.image_pull_secrets);
-    }
-}
-
-/// An application's health reveals the state of the objects that it lists, and other applications do not prune them. So those that it adds
-/// outside its namespace have to be readable for the author.
-fn check_application(
-    state: &State,
-    user: &User,
-    live: &Application,
-    new: &Application,
-) -> Result<(), String> {
-    let own = &new.metadata.namespace;
-    let kinds = Vec::from_iter(state.kinds());
-    let may_get = |object: &ApplicationObject| {
-        let request = match kinds.iter().find(|kind| object.is_of(**kind)) {
-            Some(kind) => Attributes::object("get", *kind, &object.key()),
-            // The release brings the definition.
-            None => Attributes::resource("get", &object.group, &format!("{}s", object.kind.to_lowercase()))
-                .in_namespace(&object.namespace),
-        };
-        allows(state, user, &request)
-    };
-    let mut objects = new.spec.objects.iter().filter(|object| object.namespace != *own);
-    if let Some(object) =
-        objects.find(|object| live.spec.position(object.identity()).is_err() && !may_get(object))
-    {
-        return Err(format!("spec.objects: user {:?} cannot get {object}", user.name));
-    }
-    let added = new
-        .spec
-        .charts
-        .iter()
-        .filter(|chart| !live.spec.charts.contains(chart));
-    let mut namespaces = added.filter_map(|chart| Some(chart.split_once('/')?.0));
-    let may_list = |namespace| {
-        allows(
-            state,
-            user,
-            &Attributes::collection("list", Kind::Secret, namespace),
-        )
-    };
-    match namespaces.find(|namespace| namespace != own && !may_list(namespace)) {
-        Some(namespace) => Err(format!(
-            "spec.charts: user {:?} cannot list Helm's Secrets in {namespace}",
-            user.name
-        )),
-        None => Ok(()),
     }
 }
 

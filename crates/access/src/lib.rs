@@ -4,6 +4,7 @@
 //! [`Attributes`] by the roles in the state, and [`admit`] keeps a write from granting more than its author holds.
 
 mod admission;
+mod application;
 mod attributes;
 pub mod audit;
 mod bootstrap_role;
