@@ -11,7 +11,7 @@ use skep_proto::request::Target;
 use skep_state::{Change, Precondition, State, Verb};
 
 use super::{
-    admission, carry_over,
+    admission, application_record, carry_over,
     converted::Converted,
     edit::{Edit, Edited, Ownership},
     editor::Editor,
@@ -127,6 +127,11 @@ impl<'a> Attempt<'a> {
             .filter(|_| self.edit.is_apply() && self.view.target.subresource.is_none())
         {
             carry_over::after_apply(self.view.state, live, &mut new);
+        }
+        if let Object::Application(new) = &mut new
+            && self.view.target.subresource.is_none()
+        {
+            application_record::keep(self.edit, self.manager().name, self.view.live, new);
         }
         let managers = self.managers(ownership, &new)?;
         let Editor { writer, caller, .. } = self.editor;

@@ -7,6 +7,7 @@
 
 mod admission;
 mod allocate;
+mod application_record;
 mod attempt;
 mod bind;
 mod carry_over;
