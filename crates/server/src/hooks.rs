@@ -48,8 +48,7 @@ async fn accept(replica: &Replica, request: Request<Incoming>) -> Result<(), Api
     let token = token(&replica.view(), &key);
     // The same answer for an unknown application: the caller has no credentials.
     if !is_signed(token.as_deref(), &head, body).await {
-        let why =
-            "the application's Secret has no key `webhook` that fits X-Hub-Signature-256 or X-Gitlab-Token";
+        let why = "the application's Secret has no key `webhook` that fits X-Hub-Signature-256, X-Hub-Signature or X-Gitlab-Token";
         return Err(ApiError::new(StatusCode::FORBIDDEN, why));
     }
     for _ in 0..WRITES_MAX {
@@ -76,12 +75,17 @@ async fn accept(replica: &Replica, request: Request<Incoming>) -> Result<(), Api
 /// Without the line break with which files end.
 fn token(state: &State, key: &ObjectKey) -> Option<Vec<u8>> {
     let source = state.get::<Application>(key)?.spec.source.as_ref()?;
-    let secret = state.get::<Secret>(&ObjectKey::new(&key.namespace, &source.secret_name))?;
-    let token = secret.bytes("webhook")?;
+    let of_chart = source.chart.iter().map(|chart| &chart.secret_name);
+    let mut names = std::iter::once(&source.secret_name).chain(of_chart);
+    let token = names.find_map(|name| {
+        state
+            .get::<Secret>(&ObjectKey::new(&key.namespace, name))?
+            .bytes("webhook")
+    })?;
     Some(token.trim_ascii().to_vec()).filter(|token| !token.is_empty())
 }
 
-/// GitHub, Gitea and Forgejo sign the body; GitLab sends the token itself. Both are compared in constant time.
+/// GitHub, Gitea, Forgejo and Bitbucket sign the body; GitLab sends the token itself. Both are compared in constant time.
 async fn is_signed(token: Option<&[u8]>, head: &Parts, body: Incoming) -> bool {
     let mac =
         Hmac::<Sha256>::new_from_slice(token.unwrap_or_default()).expect("HMAC takes keys of any length");
@@ -95,6 +99,7 @@ async fn is_signed(token: Option<&[u8]>, head: &Parts, body: Incoming) -> bool {
     let stated = head
         .headers
         .get("x-hub-signature-256")
+        .or_else(|| head.headers.get("x-hub-signature"))
         .and_then(|value| Digest::from_hex(value.to_str().ok()?.strip_prefix("sha256=")?).ok());
     of_body
         .zip(stated)
