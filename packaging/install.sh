@@ -1,6 +1,6 @@
 #!/bin/sh
 # Installs skep from a bundle, without a network; and the container engine, if the machine has none and the bundle has one.
-# A bundle's crun is installed too, and registered with the engine.
+# A bundle's crun is installed too, and registered with the engine. So are the programs that render its sources.
 set -eu
 
 usage() {
@@ -111,6 +111,17 @@ install_crun() {
   "$bin/skep" install --crun || say "crun is not registered: pods run with the engine's default runtime"
 }
 
+# Servers run it as the user nobody. A program that the machine has stays.
+install_renderer() {
+  if [ -x "$bin/$1" ] || [ -x "/usr/bin/$1" ] || ! members "bin/$1-$arch.gz" >/dev/null; then return; fi
+  unpack "bin/$1-$arch.gz" "$work/$1"
+  gzip -dc "$work/$1/$1-$arch.gz" >"$work/$1/$1"
+  chmod 755 "$work/$1/$1"
+  sync "$work/$1/$1"
+  mv -f "$work/$1/$1" "$bin/$1"
+  say "installed $bin/$1"
+}
+
 case ${1:-} in
   -h | --help) usage; exit ;;
   '') usage >&2; exit 2 ;;
@@ -138,6 +149,9 @@ for word; do
 done
 
 install_program
+if [ "$role" != agent ] && tar -xOf "$bundle" index.json 2>/dev/null | grep -qF skep.io/snapshots/sources@; then
+  for renderer in helm kustomize sops; do install_renderer "$renderer"; done
+fi
 if [ "$role" != server ] && ! has dockerd && [ -z "${DOCKER_HOST:-}" ] && [ ! -S /run/docker.sock ]; then
   if members "engine/$arch/" >/dev/null; then
     install_engine

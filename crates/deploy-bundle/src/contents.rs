@@ -8,6 +8,9 @@ use skep_image_registry::{Digest, MANIFEST_BYTES_MAX, Plan, Platform, Reference,
 /// The file with the plain manifests, as a JSON array.
 pub const MANIFESTS: &str = "manifests.json";
 
+/// The name of the artifact with the sources of a bundle's Applications; `install.sh` knows it too.
+pub const SNAPSHOT_REPOSITORY: &str = "skep.io/snapshots/sources";
+
 /// A bundle states the oldest format that can hold it, so that sites with an older skep can read it.
 pub(crate) const VERSION_FIRST: u32 = 1;
 /// A delta with a [`Diff`](crate::delta::Diff).
@@ -77,6 +80,23 @@ pub struct Chart {
     pub values: usize,
     /// Arguments of Helm's `--set`.
     pub set: Vec<String>,
+    /// Only the charts of a source have any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub settings: Option<ChartSettings>,
+}
+
+/// How a chart that the cluster pulls is installed. Such a release also adopts existing objects that no Helm release has.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct ChartSettings {
+    /// Helm's `--skip-crds`.
+    pub skip_crds: bool,
+    /// Helm's `--no-hooks`.
+    pub disable_hooks: bool,
+    /// Fields of a kustomization that is laid over the chart's objects.
+    pub kustomize: Option<serde_json::Value>,
+    /// For the Applications among its objects.
+    pub snapshot: String,
 }
 
 impl Chart {

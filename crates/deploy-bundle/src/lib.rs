@@ -19,7 +19,9 @@ mod tool;
 
 pub use builder::{Builder, Layers};
 pub use bundle::{ARCHITECTURE_ANNOTATION, Bundle, Trust};
-pub use contents::{Base, Chart, Contents, Image, MANIFESTS, platforms_of};
+pub use contents::{
+    Base, Chart, ChartSettings, Contents, Image, MANIFESTS, SNAPSHOT_REPOSITORY, platforms_of,
+};
 pub use delta::Overlay;
 pub use key::SigningKey;
 pub use package::ChartPackage;

@@ -17,6 +17,10 @@ pub enum Tool {
     Skep,
     /// Installs the charts.
     Helm,
+    /// For `install.sh`, and then for the pulls of servers.
+    Kustomize,
+    /// As [`Self::Kustomize`].
+    Sops,
     /// The OCI runtime, for `install.sh`.
     Crun,
     /// A package or static archive of Docker, for `install.sh`.
@@ -41,6 +45,8 @@ impl Tool {
         match self {
             Self::Skep => format!("bin/skep-{architecture}.gz"),
             Self::Helm => format!("bin/helm-{architecture}.gz"),
+            Self::Kustomize => format!("bin/kustomize-{architecture}.gz"),
+            Self::Sops => format!("bin/sops-{architecture}.gz"),
             Self::Crun => format!("bin/crun-{architecture}.gz"),
             Self::Engine => format!("engine/{architecture}/"),
         }

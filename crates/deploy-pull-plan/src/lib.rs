@@ -2,6 +2,7 @@
 //! the process in `skep-deploy-pull`, [`PullSpec`] and [`PullResponse`].
 
 mod action;
+mod chart_version;
 mod memory;
 mod offer;
 mod protocol;
@@ -9,12 +10,14 @@ mod reconcile;
 mod references;
 mod revision;
 mod site_report;
+mod snapshot;
 mod sync_condition;
 
 pub use action::{Action, Event, Now, Observation, Requeue, Step};
+pub use chart_version::ChartVersion;
 pub use memory::Memory;
 pub use protocol::{Access, Outcome, PullResponse, PullSpec, Work};
 pub use reconcile::Reconcile;
-pub use revision::{choose_revision, short_revision};
+pub use revision::{PINNED_COMMIT, choose_revision, offer_with_chart, short_revision, tree_revision};
 pub use site_report::SiteReport;
 pub use sync_condition::{Reason, SyncCondition};

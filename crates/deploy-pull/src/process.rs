@@ -26,7 +26,7 @@ pub async fn run() -> anyhow::Result<String> {
     let spec: PullSpec = serde_json::from_str(&line)
         .context("this command is for servers: `skep app sync` has a source pulled")?;
     limit(&spec)?;
-    source::prepare_directory(&spec)?;
+    source::prepare_directory(&spec.directory)?;
     let response = match &spec.work {
         None => source::offer(&spec).await.map(|offer| PullResponse {
             outcome: Outcome::Offered(offer),
@@ -76,6 +76,9 @@ async fn redacted_work(spec: &PullSpec, work: &Work, access: &Access) -> anyhow:
         Ok(outcome) => outcome,
         Err(error) => anyhow::bail!(ctx.redact(&one_line(&error))),
     };
+    if !matches!(outcome, Outcome::Installed { .. } | Outcome::Rejected(_)) {
+        source::persist(&spec.directory)?;
+    }
     let warnings = match outcome {
         Outcome::Installed(_) => reporter.last_warnings(),
         _ => Vec::new(),

@@ -14,7 +14,7 @@ use skep_deploy_pull_plan::{Outcome, PullSpec, Work, short_revision};
 
 use crate::{
     install::Pull,
-    source::{self, Fetched, Unacceptable},
+    source::{self, Fetched, Fetcher, Store, Unacceptable},
     upgrade::upgrade_to,
 };
 
@@ -54,7 +54,10 @@ pub(crate) async fn work_in_cluster(ctx: &Context, spec: &PullSpec, work: &Work)
             not_before,
         } => (revision, *may_switch, *not_before),
     };
-    let (fetched, signed_at) = match source::fetch(spec, revision, &app).await {
+    let sync = app.metadata.annotations.get(skep_api::ApplicationSource::SYNC);
+    let store = Store::open(&spec.directory, revision, sync.map_or("", String::as_str))?;
+    let fetcher = &Fetcher::new(spec, &store, Some(revision));
+    let (fetched, signed_at) = match source::fetch(fetcher, revision, &app).await {
         Err(error) if error.is::<Unacceptable>() => {
             return Ok(Outcome::Rejected(error.root_cause().to_string()));
         }
@@ -76,21 +79,22 @@ pub(crate) async fn work_in_cluster(ctx: &Context, spec: &PullSpec, work: &Work)
                 .last()
                 .map(|last| ApplicationRelease::bundle_source(&last.contents().name, &last.id().short())),
         ),
-        Fetched::Tree(_) => format!(
+        Fetched::Tree(_, revision) => format!(
             "{} {}",
-            source.location().0.trim_end_matches(".url"),
+            source.location().0.split('.').next().unwrap_or_default(),
             short_revision(revision)
         ),
     };
     let pull = Pull {
         ctx,
         spec,
+        fetcher,
         app,
         options,
         title,
     };
     let installed = match &fetched {
-        Fetched::Tree(root) => pull.tree(root, may_switch).await.map(drop),
+        Fetched::Tree(root, _) => pull.tree(root, may_switch).await.map(drop),
         Fetched::Bundles(chain) => pull.bundles(chain, may_switch).await,
     };
     match installed {

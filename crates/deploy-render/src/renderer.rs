@@ -91,7 +91,7 @@ impl<'a> Renderer<'a> {
         let path = files::resolve(&root, &root, name).context("spec.source.valuesFiles")?;
         let read = async {
             let text = self.read(&path).await?;
-            let written = yaml::documents(&text)?;
+            let written = yaml::chart_documents(&text)?;
             let mut documents = written.clone();
             for document in &mut documents {
                 self.substitute(document)?;

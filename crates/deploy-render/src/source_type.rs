@@ -23,6 +23,9 @@ pub fn source_type(
     source: &ApplicationSource,
     earlier: Option<SourceType>,
 ) -> anyhow::Result<SourceType> {
+    if source.chart.is_some() {
+        return Ok(SourceType::Helm);
+    }
     let shown = if source.path.is_empty() { "." } else { &source.path };
     let path = root.join(&source.path);
     ensure!(

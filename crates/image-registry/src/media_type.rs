@@ -10,6 +10,8 @@ pub const LAYER_ZSTD: &str = "application/vnd.oci.image.layer.v1.tar+zstd";
 pub const EMPTY: &str = "application/vnd.oci.empty.v1+json";
 pub const DOCKER_INDEX: &str = "application/vnd.docker.distribution.manifest.list.v2+json";
 pub const DOCKER_MANIFEST: &str = "application/vnd.docker.distribution.manifest.v2+json";
+/// The artifact with the sources of applications.
+pub const SNAPSHOT: &str = "application/vnd.skep.snapshot.v1";
 pub const OCTETS: &str = "application/octet-stream";
 
 /// The types that [`crate::Manifest`] parses.

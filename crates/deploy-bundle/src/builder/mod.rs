@@ -138,7 +138,9 @@ impl Builder {
                         .await?
                         .0
                 }
-                Tool::Skep | Tool::Helm | Tool::Crun => self.staging.compress(input).await?,
+                Tool::Skep | Tool::Helm | Tool::Kustomize | Tool::Sops | Tool::Crun => {
+                    self.staging.compress(input).await?
+                }
             };
             self.blobs.insert(blob.digest);
             self.links.insert(file.name.clone(), blob.digest);

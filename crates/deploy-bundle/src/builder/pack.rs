@@ -11,7 +11,7 @@ use skep_image_registry::{Descriptor, Error, Manifest, Plan, Platform, Result, d
 
 use super::Builder;
 use crate::{
-    SBOM, SigningKey, blocking,
+    SBOM, SNAPSHOT_REPOSITORY, SigningKey, blocking,
     layout::{CONTENTS, INDEX, NAME_ANNOTATION, PATCHES, SIGNATURE, SUMS, blob_name, format_sums, header},
     parts::Output,
     sbom,
@@ -101,6 +101,9 @@ fn index(plans: &[Plan]) -> Result<Manifest> {
 
 /// For `docker load` with the classic store, which takes one platform: this machine's, or else the first.
 fn docker_entry(plan: &Plan) -> Option<Value> {
+    if plan.image.repository() == SNAPSHOT_REPOSITORY {
+        return None;
+    }
     let native = plan.root.select(&Platform::host()).map(|entry| entry.digest);
     let native = plan
         .manifests

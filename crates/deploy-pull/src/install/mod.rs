@@ -14,10 +14,13 @@ use skep_deploy::{
 use skep_deploy_bundle::Bundle;
 use skep_deploy_pull_plan::PullSpec;
 
+use crate::source::Fetcher;
+
 /// One revision on its way into the cluster.
 pub(crate) struct Pull<'a> {
     pub ctx: &'a Context,
     pub spec: &'a PullSpec,
+    pub fetcher: &'a Fetcher<'a>,
     pub app: Application,
     pub options: InstallOptions,
     /// For the history.

@@ -1,11 +1,8 @@
 //! Renders and installs the files of a repository or an artifact. Nothing outside the tree is read.
 
-use std::{
-    path::{Path, PathBuf},
-    time::Duration,
-};
+use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, ensure};
+use anyhow::ensure;
 use serde_json::Value;
 use skep_api::{Application, ApplicationSource, Kind, ReleaseMethod, SourceType, stack::SERVICE};
 use skep_client::{format::object_name, live, reads::Listing};
@@ -18,10 +15,13 @@ use skep_deploy_compose::Options;
 use skep_deploy_render::{NotFetched, Offline, Remote, Renderer, block_on, refuse_encrypted, source_type};
 
 use super::Pull;
-use crate::reporter::{hide, write_stderr};
-
-/// For a chart's templates, which can loop.
-const RENDER_TIMEOUT: Duration = Duration::from_secs(120);
+use crate::{
+    reporter::{hide, write_stderr},
+    source::{
+        lfs,
+        snapshot::{self, Snapshot},
+    },
+};
 
 /// The files of one revision of a source.
 struct Checkout<'a> {
@@ -78,12 +78,10 @@ impl Pull<'_> {
         let path = path_of(source);
         let kind = type_of(root, source, &self.app)?;
         let content = match kind {
-            SourceType::Helm => tokio::time::timeout(RENDER_TIMEOUT, self.chart(&path))
-                .await
-                .context("the chart is not rendered after 2 minutes")??,
+            SourceType::Helm => Box::pin(self.chart(root)).await?,
             SourceType::Compose => return self.compose(&path, root, may_switch).await.map(|()| kind),
             SourceType::Manifests | SourceType::Kustomize => {
-                self.manifests(self.renderer(root, &Offline).manifests(kind).await?)?
+                self.manifests(self.renderer(root, self.fetcher).manifests(kind).await?)?
             }
         };
         if may_switch {
@@ -113,6 +111,11 @@ impl Pull<'_> {
         // The namespace exists, and the role `edit` may not write it.
         let own = serde_json::json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": self.spec.namespace } });
         manifests.retain(|manifest| *manifest != own);
+        if let Some(snapshot) = Snapshot::of(self.spec)? {
+            manifests.retain(|manifest| !snapshot.is_bundled(manifest, &self.spec.namespace));
+            snapshot::hand_down(&self.spec.source.snapshot, &mut manifests);
+        }
+        lfs::refuse_pointers(&manifests)?;
         ensure!(
             !manifests.is_empty(),
             "the source has no objects, and nothing was deleted: `skep app rm` removes an application"
@@ -174,6 +177,7 @@ impl Pull<'_> {
             site: survey.site.clone(),
             ..Options::default()
         })?;
+        lfs::refuse_pointers(&converted.objects)?;
         for object in &converted.objects {
             refuse_encrypted(&object_name(object), object)?;
         }

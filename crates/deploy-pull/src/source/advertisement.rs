@@ -5,9 +5,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http::{Request, StatusCode};
-use skep_deploy_pull_plan::PullSpec;
 
-use super::download;
+use super::{login::Login, web};
 
 /// Leaves most of the time of a poll to Git.
 const TIMEOUT: Duration = Duration::from_secs(15);
@@ -15,14 +14,14 @@ const BYTES_MAX: usize = 16 << 20;
 
 /// The same text as [`super::git::Git::references`]. `None` for anything but a complete answer of a smart server: Git then follows
 /// redirects, and explains failures.
-pub(super) async fn references(spec: &PullSpec, repository: &str) -> Option<String> {
+pub(super) async fn references(login: Login<'_>, repository: &str) -> Option<String> {
     repository.starts_with("http").then_some(())?;
     let url = format!(
         "{}/info/refs?service=git-upload-pack",
         repository.trim_end_matches('/')
     );
     let request = Request::get(url).body(Bytes::new()).ok()?;
-    let response = download::request(spec, request, TIMEOUT, BYTES_MAX).await.ok()?;
+    let response = web::request(login, request, TIMEOUT, BYTES_MAX).await.ok()?;
     let body = response
         .body()
         .strip_prefix(b"001e# service=git-upload-pack\n0000");

@@ -18,7 +18,7 @@ use skep_http::FetchError;
 use skep_image_registry::Digest;
 use skep_sys::file::{self, Durability, Mode};
 
-use super::download;
+use super::{download, login::Login, web};
 
 /// Below the server's timeout for polling a source.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(45);
@@ -34,7 +34,7 @@ pub(super) async fn offer(spec: &PullSpec) -> anyhow::Result<String> {
     let request = Request::post(url(spec, "report"))
         .header(header::CONTENT_TYPE, "application/json")
         .body(serde_json::to_vec(&spec.report)?.into())?;
-    let response = download::request(spec, request, REPORT_TIMEOUT, ANSWER_BYTES_MAX)
+    let response = web::request(Login::of(spec), request, REPORT_TIMEOUT, ANSWER_BYTES_MAX)
         .await
         .map_err(|error| match &error {
             FetchError::Connect(cause) if cause.is_tls() => {

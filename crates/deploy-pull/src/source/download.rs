@@ -1,27 +1,24 @@
 //! A bundle at a URL. A download goes on where the last one was cut off.
 
-use std::{fs, io::Write, path::Path, time::Duration};
+use std::{fs, io::Write, path::Path};
 
 use anyhow::{Context as _, bail, ensure};
-use base64::{Engine, prelude::BASE64_STANDARD};
-use bytes::Bytes;
 use http::{
-    Request, Response, StatusCode, Uri,
-    header::{AUTHORIZATION, CONTENT_LENGTH, CONTENT_RANGE, ETAG, LAST_MODIFIED, LOCATION, RANGE},
+    Response, StatusCode,
+    header::{CONTENT_LENGTH, CONTENT_RANGE, ETAG, LAST_MODIFIED, RANGE},
 };
-use http_body_util::{BodyExt, Empty};
+use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use skep_client::format::size;
 use skep_deploy_bundle::{Bundle, Trust};
 use skep_deploy_pull_plan::PullSpec;
-use skep_http::FetchError;
 use skep_image_registry::digest_of;
 use tokio::time::timeout;
 
-/// The longest silence of the server.
-const STALL_TIMEOUT: Duration = Duration::from_secs(40);
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
-const REDIRECTS_MAX: usize = 5;
+use super::{
+    login::Login,
+    web::{self, STALL_TIMEOUT, header},
+};
 
 /// A hash of the file's length and validators. It asks for one byte: signed URLs allow no HEAD.
 pub(super) async fn offer(spec: &PullSpec) -> anyhow::Result<String> {
@@ -76,41 +73,6 @@ pub(super) async fn bundle(
     })
 }
 
-/// Sends a request with the source's login, and reads the whole answer. Redirects are not followed.
-pub(super) async fn request(
-    spec: &PullSpec,
-    mut request: Request<Bytes>,
-    timeout: Duration,
-    body_bytes_max: usize,
-) -> Result<Response<Bytes>, FetchError> {
-    if let Some(login) = authorization(spec) {
-        let login = login.try_into().expect("Base64 is valid in a header");
-        request.headers_mut().insert(AUTHORIZATION, login);
-    }
-    let options = skep_http::Options {
-        trust: trust(spec),
-        timeout,
-        body_bytes_max,
-    };
-    skep_http::fetch(request, &options).await
-}
-
-/// The machine's CAs, and that of the source's Secret.
-fn trust(spec: &PullSpec) -> skep_http::Trust {
-    let ca = spec.credentials.get("ca.crt");
-    ca.map(|pem| skep_http::Trust::MachineAnd(vec![pem.clone().into_bytes()]))
-        .unwrap_or_default()
-}
-
-/// The value of the header `Authorization`.
-fn authorization(spec: &PullSpec) -> Option<String> {
-    let (username, password) = super::login(spec)?;
-    Some(format!(
-        "Basic {}",
-        BASE64_STANDARD.encode(format!("{username}:{password}"))
-    ))
-}
-
 async fn download(spec: &PullSpec, url: &str, expected: Option<&str>, path: &Path) -> anyhow::Result<()> {
     let mut file = fs::OpenOptions::new().create(true).append(true).open(path)?;
     // A range that begins at the file's end would be refused.
@@ -163,44 +125,6 @@ fn revision(response: &Response<Incoming>) -> anyhow::Result<String> {
     Ok(digest_of(format!("{} {validator}", whole_length(response)?).as_bytes()).hex())
 }
 
-fn header<'a>(response: &'a Response<Incoming>, name: &http::HeaderName) -> Option<&'a str> {
-    response.headers().get(name)?.to_str().ok()
-}
-
-/// Follows redirects; only the source's own host gets the login.
 async fn get(spec: &PullSpec, url: &str, range: &str) -> anyhow::Result<Response<Incoming>> {
-    let first: Uri = url.parse()?;
-    let trust = trust(spec);
-    let mut url = first.clone();
-    for _ in 0..=REDIRECTS_MAX {
-        let mut request = Request::get(&url).header(RANGE, range);
-        let is_own_host = (url.scheme(), url.authority()) == (first.scheme(), first.authority());
-        if let Some(login) = authorization(spec).filter(|_| is_own_host) {
-            request = request.header(AUTHORIZATION, login);
-        }
-        let connection = skep_http::connect(&url, &trust, CONNECT_TIMEOUT, CONNECT_TIMEOUT)
-            .await
-            .context("cannot connect")?;
-        let sent = skep_http::send(connection, request.body(Empty::<Bytes>::new())?);
-        let response = timeout(STALL_TIMEOUT, sent)
-            .await
-            .context("the server does not answer")??;
-        let status = response.status();
-        let location = response.headers().get(LOCATION);
-        url = match location.and_then(|value| value.to_str().ok()) {
-            _ if status.is_success() => return Ok(response),
-            Some(location) if status.is_redirection() => resolve(&url, location)?,
-            _ => bail!("the server answers {status}"),
-        };
-    }
-    bail!("the server redirects more than {REDIRECTS_MAX} times")
-}
-
-fn resolve(base: &Uri, location: &str) -> anyhow::Result<Uri> {
-    let url = url::Url::parse(&base.to_string())?.join(location)?;
-    ensure!(
-        matches!(url.scheme(), "http" | "https"),
-        "the server redirects to a URL that is not HTTP"
-    );
-    Ok(url.as_str().parse()?)
+    web::get(Login::of(spec), url, url, &[(RANGE, range)]).await
 }

@@ -4,11 +4,19 @@
 
 mod advertisement;
 mod channel;
+mod chart;
+mod chart_index;
 mod directory;
 mod download;
+mod fetcher;
 mod git;
+pub(crate) mod lfs;
+mod login;
 mod oci;
+pub(crate) mod snapshot;
+mod store;
 mod tree;
+mod web;
 
 use std::{
     fs::{self, DirBuilder},
@@ -18,17 +26,22 @@ use std::{
 };
 
 use anyhow::{Context as _, ensure};
-use skep_api::{Application, PublicKey, Time};
+use skep_api::{Application, ApplicationSource, PublicKey, Time};
 use skep_deploy::bundle::created;
 use skep_deploy_bundle::Bundle;
 use skep_deploy_pull_plan::PullSpec;
 
-pub(crate) use self::tree::BYTES_MAX;
+use self::login::Login;
+pub(crate) use self::{
+    fetcher::Fetcher,
+    store::{Store, persist},
+    tree::{BYTES_MAX, Budget},
+};
 
 /// A revision on the disk, with its signature checked.
 pub(crate) enum Fetched {
-    /// The root of a repository or an artifact.
-    Tree(PathBuf),
+    /// The root of a repository or an artifact, and its revision: for a snapshot, the recorded one.
+    Tree(PathBuf, String),
     /// A bundle, after those that it is a delta of, as far as the source has them.
     Bundles(Vec<Bundle>),
 }
@@ -38,13 +51,12 @@ pub(crate) enum Fetched {
 #[error("{0}")]
 pub(crate) struct Unacceptable(String);
 
-/// Creates the spec's directory, or checks that it is this user's alone: its parent is open to all.
+/// Creates a directory, or checks that it is this user's alone: its parent is open to all.
 ///
 /// # Errors
 /// If somebody else has made it.
-pub(crate) fn prepare_directory(spec: &PullSpec) -> anyhow::Result<()> {
-    let directory = &spec.directory;
-    let shown = spec.directory.display();
+pub(crate) fn prepare_directory(directory: &Path) -> anyhow::Result<()> {
+    let shown = directory.display();
     match DirBuilder::new().mode(0o700).create(directory) {
         Err(error) if error.kind() != ErrorKind::AlreadyExists => {
             return Err(error).context(format!("cannot create {shown}"));
@@ -58,18 +70,16 @@ pub(crate) fn prepare_directory(spec: &PullSpec) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The revision that the source offers now; for a repository, its references. A channel gets the spec's report.
+/// The revision that the source offers now; for a Git repository, its references; for a chart alone, a listing.
+/// A channel gets the spec's report.
 ///
 /// # Errors
 /// If the source is away, refuses, or has nothing.
 pub(crate) async fn offer(spec: &PullSpec) -> anyhow::Result<String> {
     let source = &spec.source;
-    match &source.git {
-        Some(git) => match advertisement::references(spec, &git.url).await {
-            Some(references) => Ok(references),
-            None => git::Git::new(spec, &git.url)?.references().await,
-        },
-        None if !source.oci.is_empty() => oci::offer(spec).await,
+    match &source.chart {
+        _ if source.has_tree() => offer_of_tree(spec, Login::of(spec)).await,
+        Some(chart) => chart::offer(spec, chart, Login::of_chart(spec)).await,
         None if !source.bundle.is_empty() => download::offer(spec).await,
         None if !source.channel.is_empty() => channel::offer(spec).await,
         None if !source.site.is_empty() => channel::offer_on_stick(spec),
@@ -82,10 +92,11 @@ pub(crate) async fn offer(spec: &PullSpec) -> anyhow::Result<String> {
 /// # Errors
 /// If the source is away, the revision exceeds a limit, or no key has signed it.
 pub(crate) async fn fetch(
-    spec: &PullSpec,
+    fetcher: &Fetcher<'_>,
     revision: &str,
     app: &Application,
 ) -> anyhow::Result<(Fetched, Option<Time>)> {
+    let spec = fetcher.spec;
     let source = &spec.source;
     if source.has_bundles() {
         let chain = match source.location().0 {
@@ -96,26 +107,49 @@ pub(crate) async fn fetch(
         let signed_at = chain.last().and_then(created);
         return Ok((Fetched::Bundles(chain), signed_at));
     }
-    let root = spec.directory.join("tree");
-    let mark = spec.directory.join("tree.json");
-    // A tree is not synced, so it counts until the next boot: after a power cut, an empty file would pass for dropped objects.
-    let boot = skep_sys::boot_id();
-    let label = serde_json::json!([revision, source.location(), source.keys, source.path, boot]);
-    let marked = fs::read(&mark)
-        .ok()
-        .and_then(|json| serde_json::from_slice::<(serde_json::Value, Option<Time>)>(&json).ok());
-    if let Some((_, signed_at)) = marked.filter(|(known, _)| *known == label) {
-        return Ok((Fetched::Tree(root), signed_at));
+    if let Some(chart) = &source.chart {
+        chart::check_is_not_replaced(chart, revision, app)?;
     }
-    fs::remove_file(&mark).ok();
-    renew(&root)?;
-    let signed_at = match &source.git {
-        Some(git) => git::Git::new(spec, &git.url)?.check_out(revision, &root).await?,
-        None => oci::unpack(spec, revision, &root).await.map(|()| None)?,
+    let (root, facts) = fetcher.source().await?;
+    Ok((Fetched::Tree(root, facts.revision), facts.signed_at))
+}
+
+async fn offer_of_tree(spec: &PullSpec, login: Login<'_>) -> anyhow::Result<String> {
+    let Some(git) = &spec.source.git else {
+        return oci::offer(spec, login).await;
     };
-    tree::confine(&root, &source.path)?;
-    fs::write(&mark, serde_json::json!([label, signed_at]).to_string())?;
-    Ok((Fetched::Tree(root), signed_at))
+    match advertisement::references(login, &git.url).await {
+        Some(references) => Ok(references),
+        None => {
+            git::Git::new(&git.url, login, &spec.directory)?
+                .references()
+                .await
+        }
+    }
+}
+
+/// The rule for a location that a source's files or a repository's index name.
+fn check_allowed(spec: &PullSpec, location: &str) -> anyhow::Result<()> {
+    // The message must not quote a password.
+    ensure!(
+        !url::Url::parse(location).is_ok_and(|url| url.password().is_some()),
+        "a URL has a password: put that into the Secret of spec.source.secretName"
+    );
+    let is_own = spec
+        .source
+        .locations()
+        .any(|(_, own)| own.trim_end_matches(".git") == location.trim_end_matches(".git"));
+    ensure!(
+        is_own
+            || spec
+                .allowed_sources
+                .iter()
+                .any(|entry| ApplicationSource::is_allowed_by(entry, location)),
+        "{} is not an allowed source: an administrator has to list it, or a directory above it, in the annotation skep.io/allow-sources of namespace {}",
+        location.split('?').next().unwrap_or_default(),
+        spec.namespace
+    );
+    Ok(())
 }
 
 /// Makes an empty directory.
@@ -133,15 +167,4 @@ fn public_keys(spec: &PullSpec) -> anyhow::Result<Vec<PublicKey>> {
         .iter()
         .map(|key| key.parse())
         .collect::<Result<_, _>>()?)
-}
-
-/// `username` and `password`, without the line break with which files end. A site logs in with its name.
-fn login(spec: &PullSpec) -> Option<(&str, &str)> {
-    let text = |key: &str| {
-        spec.credentials
-            .get(key)
-            .map(|text| text.trim_end_matches(['\r', '\n']))
-    };
-    let site = Some(spec.source.site.as_str()).filter(|site| !site.is_empty());
-    Some((site.or(text("username")).unwrap_or("git"), text("password")?))
 }

@@ -1,4 +1,4 @@
-//! Artifacts in a registry whose first layer is a gzipped tar file, as `helm push` and `flux push artifact` write them.
+//! Artifacts in a registry with a gzipped tar file, as `helm push` and `flux push artifact` write them.
 
 use std::{fs, io::Write, path::Path};
 
@@ -6,23 +6,31 @@ use anyhow::{Context as _, ensure};
 use flate2::read::GzDecoder;
 use futures::TryStreamExt;
 use skep_deploy_pull_plan::PullSpec;
-use skep_image_registry::{Auth, Credentials, Reference, Remote, Source, fetch_manifest, verified};
+use skep_image_registry::{Descriptor, Manifest, Reference, Source, fetch_manifest, verified};
 
-use super::tree::{BYTES_MAX, Budget};
+use super::{
+    login::Login,
+    tree::{BYTES_MAX, Budget},
+};
 
 /// Its files are in a directory with the chart's name.
 const HELM_CHART: &str = "application/vnd.cncf.helm.chart.content.v1.tar+gzip";
 
 /// `NAME@DIGEST`.
-pub(super) async fn offer(spec: &PullSpec) -> anyhow::Result<String> {
+pub(super) async fn offer(spec: &PullSpec, login: Login<'_>) -> anyhow::Result<String> {
     let image: Reference = spec.source.oci.parse()?;
-    let digest = fetch_manifest(&remote(spec), &image).await?.digest;
+    let digest = fetch_manifest(&login.registry(), &image).await?.digest;
     Ok(format!("{}@{digest}", image.tag().unwrap_or(image.path())))
 }
 
-pub(super) async fn unpack(spec: &PullSpec, revision: &str, root: &Path) -> anyhow::Result<()> {
+pub(super) async fn unpack(
+    spec: &PullSpec,
+    login: Login<'_>,
+    revision: &str,
+    root: &Path,
+) -> anyhow::Result<()> {
     let digest = revision.rsplit('@').next().unwrap_or_default().parse()?;
-    let remote = remote(spec);
+    let remote = login.registry();
     let image = spec.source.oci.parse::<Reference>()?.at(digest);
     let keys = super::public_keys(spec)?;
     if !keys.is_empty() {
@@ -30,11 +38,7 @@ pub(super) async fn unpack(spec: &PullSpec, revision: &str, root: &Path) -> anyh
         signature.map_err(|error| anyhow::anyhow!("the artifact {error}"))?;
     }
     let manifest = fetch_manifest(&remote, &image).await?;
-    let layer = manifest
-        .layers
-        .first()
-        .filter(|layer| layer.media_type.ends_with("gzip"));
-    let layer = layer.context("the artifact's first layer is no gzipped tar file")?;
+    let layer = archive_layer(&manifest).context("no layer of the artifact is a gzipped tar file")?;
     ensure!(layer.size < BYTES_MAX, "the artifact is larger than 1 GiB");
     let mut file = tempfile::tempfile_in(&spec.directory)?;
     let mut content = verified(remote.blob(&image, layer, 0).await?, layer);
@@ -73,14 +77,13 @@ fn extract(file: fs::File, root: &Path, skipped: usize) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn remote(spec: &PullSpec) -> Remote {
-    Remote::new(
-        super::login(spec).map_or(Auth::Anonymous, |(username, password)| {
-            Auth::Given(Credentials {
-                username: username.to_owned(),
-                password: password.to_owned(),
-            })
-        }),
-    )
-    .with_ca(spec.credentials.get("ca.crt").cloned().unwrap_or_default())
+/// A chart by its media type, as Helm sorts layers by their digests; else the first layer in gzip.
+pub(super) fn archive_layer(manifest: &Manifest) -> Option<&Descriptor> {
+    let ending_in = |end: &str| {
+        manifest
+            .layers
+            .iter()
+            .find(|layer| layer.media_type.ends_with(end))
+    };
+    ending_in(HELM_CHART).or_else(|| ending_in("gzip"))
 }

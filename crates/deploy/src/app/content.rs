@@ -85,7 +85,7 @@ impl Content {
 
     /// A chart's objects as they were rendered without a cluster.
     pub(crate) fn rendered(&self, chart: &Chart) -> anyhow::Result<Vec<Value>> {
-        Ok(yaml::manifests(&String::from_utf8(
+        Ok(yaml::chart_documents(&String::from_utf8(
             self.file(&chart.rendered_file())?,
         )?)?)
     }

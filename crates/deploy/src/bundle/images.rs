@@ -11,17 +11,20 @@ use skep_client::{
     Context,
     format::{section, size},
 };
-use skep_deploy_bundle::Image;
+use skep_deploy_bundle::{Image, SNAPSHOT_REPOSITORY};
 use skep_image_registry::{
     BlobState, CopyOptions, Descriptor, Digest, Error, NamedImages, Plan, Progress, Reference, Sink,
 };
 use skep_image_transfer::Cluster;
-use skep_proto::NodeImages;
+use skep_proto::{InfoRequest, NodeImages};
 
 use super::{Transfer, upload};
 use crate::running::Running;
 
 const POLL: Duration = Duration::from_millis(100);
+
+/// The format that has brought `spec.source.snapshot`.
+const FORMAT_OF_SNAPSHOTS: u32 = 21;
 
 pub(super) struct Images(Vec<Planned>);
 
@@ -37,6 +40,7 @@ struct Planned {
 
 impl Images {
     pub(super) async fn plan(transfer: &Transfer<'_>) -> anyhow::Result<Self> {
+        check_format(transfer).await?;
         let plans = transfer.bundle.plans().await?;
         let catalog = catalog(transfer).await?;
         let mut images = Vec::new();
@@ -107,7 +111,9 @@ impl Images {
 
     /// Brings all images to these nodes; no names mean all. A node that is off, or cannot use an image, only gets a warning.
     pub(super) async fn distribute(&self, transfer: &Transfer<'_>, nodes: &[String]) -> anyhow::Result<()> {
-        let names: Vec<Reference> = self.0.iter().map(|image| image.plan.image.clone()).collect();
+        let mut names: Vec<Reference> = self.0.iter().map(|image| image.plan.image.clone()).collect();
+        // No engine can load it.
+        names.retain(|name| name.repository() != SNAPSHOT_REPOSITORY);
         if names.is_empty() {
             return Ok(());
         }
@@ -234,6 +240,22 @@ pub(crate) async fn restore_images(
 pub(super) fn names(transfer: &Transfer<'_>) -> Vec<Reference> {
     let images = transfer.bundle.contents().images.iter();
     images.map(|image| image.name.clone()).collect()
+}
+
+/// The server would refuse the manifests only after the upload.
+async fn check_format(transfer: &Transfer<'_>) -> anyhow::Result<()> {
+    if names(transfer)
+        .iter()
+        .any(|name| name.repository() == SNAPSHOT_REPOSITORY)
+    {
+        let info = transfer.session.ctx.client().await?.info(InfoRequest {}).await?;
+        let format = info.into_inner().format;
+        ensure!(
+            format >= FORMAT_OF_SNAPSHOTS,
+            "a bundle with sources needs format {FORMAT_OF_SNAPSHOTS}, and the cluster is at {format}: run `skep upgrade` first"
+        );
+    }
+    Ok(())
 }
 
 /// The digests of the cluster's images. A bundle without images needs no permission to list them.

@@ -167,7 +167,7 @@ impl DataHolders {
         let manifest = capture(&mut command)
             .await
             .with_context(|| format!("cannot read revision {revision} of release {release}"))?;
-        Ok(yaml::manifests(&manifest)?)
+        Ok(yaml::chart_documents(&manifest)?)
     }
 
     fn id(&self, document: &Value) -> Option<ResourceId> {

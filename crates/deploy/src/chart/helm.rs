@@ -107,6 +107,11 @@ impl Helm {
         Ok(command)
     }
 
+    pub(crate) async fn is_version_3(&self) -> anyhow::Result<bool> {
+        let version = capture(self.command().args(["version", "--short"])).await?;
+        Ok(version.trim_start_matches('v').starts_with("3."))
+    }
+
     /// The flags with which an upgrade or a rollback overwrites changes by hand, as Helm 3 always does. Helm 4 refuses them for a
     /// release that it does not apply on the server.
     pub(crate) async fn overwriting(
@@ -127,6 +132,11 @@ impl Helm {
 }
 
 impl HelmError {
+    /// True if an object of the chart exists, and is not marked as the release's.
+    pub(crate) fn is_of_ownership(&self) -> bool {
+        self.0.contains("invalid ownership metadata")
+    }
+
     /// Helm has one exit code for all errors, so this goes by the messages of Go's network library.
     pub(crate) fn is_connection_lost(&self) -> bool {
         let signs = [

@@ -3,6 +3,7 @@
 pub mod claims;
 pub mod helm;
 pub mod packaged;
+mod post_renderer;
 pub(crate) mod revision;
 pub mod unpacked;
 
@@ -24,6 +25,14 @@ pub(crate) async fn records(ctx: &Context, namespace: &str, release: &str) -> an
         ..Listing::new(Kind::Secret, namespace)
     };
     listing.objects(ctx).await
+}
+
+/// The arguments of Helm's `--api-versions` for these kinds.
+pub fn api_versions(kinds: &[Kind]) -> Vec<String> {
+    kinds
+        .iter()
+        .map(|kind| format!("{0},{0}/{kind}", kind.api_version()))
+        .collect()
 }
 
 /// The name goes into file names, selectors and Helm's arguments.
@@ -49,7 +58,7 @@ pub fn private_directory() -> anyhow::Result<TempDir> {
 /// A values file in UTF-8. Its syntax is checked here, because Helm's error would name a temporary copy.
 pub fn read_values(file: &str) -> anyhow::Result<Vec<u8>> {
     let text = read_text(file.as_ref())?;
-    yaml::documents(&text).with_context(|| file.to_owned())?;
+    yaml::chart_documents(&text).with_context(|| file.to_owned())?;
     Ok(text.into())
 }
 

@@ -82,9 +82,9 @@ impl Revision {
                 .parse::<jiff::Timestamp>()
                 .ok()
                 .map(|time| Time::from(time).whole_secs()),
-            objects: yaml::manifests(&text(&record["manifest"]))?,
+            objects: yaml::chart_documents(&text(&record["manifest"]))?,
             hooks: hooks
-                .filter_map(|hook| yaml::manifests(&text(&hook["manifest"])).ok())
+                .filter_map(|hook| yaml::chart_documents(&text(&hook["manifest"])).ok())
                 .flatten()
                 .collect(),
         })

@@ -3,9 +3,18 @@
 use std::{ffi::OsString, fs};
 
 use anyhow::Context as _;
-use skep_deploy_bundle::{Bundle, Chart, ChartPackage};
+use skep_deploy_bundle::{Bundle, Chart, ChartPackage, ChartSettings};
 use skep_image_registry::{Digest, Hasher, digest_of};
 use tempfile::TempDir;
+use tokio::process::Command;
+
+use super::{
+    helm::{Helm, capture},
+    post_renderer,
+};
+
+/// A flag of Helm 3.16 and later.
+const SKIP_SCHEMA: &str = "--skip-schema-validation";
 
 /// Dropping it removes the files.
 pub struct Unpacked {
@@ -16,6 +25,7 @@ pub struct Unpacked {
     /// See [`Self::fingerprints`].
     hashers: [Hasher; 2],
     directory: TempDir,
+    settings: ChartSettings,
 }
 
 impl Unpacked {
@@ -30,6 +40,7 @@ impl Unpacked {
             has_remote_schema: content.has_remote_schema,
             hashers: Default::default(),
             directory: super::private_directory()?,
+            settings: chart.settings.clone().unwrap_or_default(),
         };
         unpacked.add_file("tgz", &package)?;
         unpacked.hashers[0].update(&content.digest.0);
@@ -41,7 +52,41 @@ impl Unpacked {
             unpacked.hash(assignment.as_bytes());
             unpacked.args.push(format!("--set={assignment}").into());
         }
+        if let Some(settings) = chart
+            .settings
+            .as_ref()
+            .filter(|own| **own != ChartSettings::default())
+        {
+            unpacked.hash(&serde_json::to_vec(settings)?);
+            unpacked
+                .args
+                .extend(settings.skip_crds.then(|| "--skip-crds".into()));
+            unpacked
+                .args
+                .extend(settings.disable_hooks.then(|| "--no-hooks".into()));
+        }
         Ok(unpacked)
+    }
+
+    /// Keeps Helm from fetching a schema, if it is new enough.
+    pub(crate) async fn skip_remote_schema(&mut self, helm: &Helm) -> anyhow::Result<()> {
+        if self.has_remote_schema
+            && capture(helm.command().args(["template", "--help"]))
+                .await?
+                .contains(SKIP_SCHEMA)
+        {
+            self.args.push(SKIP_SCHEMA.into());
+        }
+        Ok(())
+    }
+
+    /// Adds [`Self::args`] to a command of this Helm, and a post-renderer if the settings need one.
+    pub(crate) async fn add_to(&self, command: &mut Command, helm: &Helm) -> anyhow::Result<()> {
+        command.args(&self.args);
+        if self.settings.kustomize.is_some() || !self.settings.snapshot.is_empty() {
+            post_renderer::add(command, helm, &self.settings, self.directory.path()).await?;
+        }
+        Ok(())
     }
 
     /// A chart of a bundle, with its values there.

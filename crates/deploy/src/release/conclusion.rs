@@ -25,6 +25,7 @@ impl Installation<'_> {
             record,
             objects,
             all,
+            content,
             pruning,
             ..
         } = self;
@@ -46,6 +47,7 @@ impl Installation<'_> {
             .retry(async || app::absorb(record, wanted.1).await)
             .await?;
         if options.wait {
+            super::snapshot::wait(session, content).await?;
             objects.wait(session).await.inspect_err(|_| if pruned.is_pending && !options.roll_back {
                 session.ctx.note("Pruning is not finished; if the release needs the room, --wait=false prunes at once.");
             })?;

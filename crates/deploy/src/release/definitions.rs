@@ -29,7 +29,7 @@ impl Definitions {
             let listed = capture(show).await?;
             // Helm 3 writes the files one after the other, without a separator.
             let listed = yaml::documents(&listed)
-                .or_else(|_| yaml::documents(&listed.replace("\napiVersion:", "\n---\napiVersion:")))?;
+                .or_else(|_| yaml::chart_documents(&listed.replace("\napiVersion:", "\n---\napiVersion:")))?;
             wanted.retain(|one| {
                 listed
                     .iter()

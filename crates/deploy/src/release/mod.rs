@@ -10,6 +10,7 @@ mod helm_record;
 mod namespaces;
 mod objects;
 mod session;
+mod snapshot;
 mod values;
 
 use std::time::Duration;

@@ -164,6 +164,7 @@ impl Handles {
 
     pub(super) fn puller(&self) -> Puller {
         Puller {
+            images: self.images.clone(),
             replica: self.replica.clone(),
             connections: self.tunneled.sender.clone(),
         }

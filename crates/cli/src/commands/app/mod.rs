@@ -51,6 +51,12 @@ enum Action {
     /// The process that a server starts for a pull
     #[command(hide = true)]
     Pull,
+    /// The post-renderer that Helm starts for a pulled chart
+    #[command(hide = true)]
+    PostRender {
+        /// The file with the chart's settings
+        settings: std::path::PathBuf,
+    },
 }
 
 impl AppArgs {
@@ -74,6 +80,9 @@ pub(crate) async fn run(args: AppArgs, ctx: &Context) -> anyhow::Result<ExitCode
         Action::Sync(args) => change::sync(&args, ctx).await?,
         Action::Rollback(args) => change::roll_back(&args, ctx).await?,
         Action::Rm(args) => change::remove(&args, ctx).await?,
+        Action::PostRender { settings } => {
+            output::write_data(&skep_deploy_pull::post_render(&settings).await?)?;
+        }
         Action::Pull => output::write_data(&skep_deploy_pull::run().await?)?,
     }
     Ok(ExitCode::SUCCESS)

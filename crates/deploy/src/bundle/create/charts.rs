@@ -69,7 +69,7 @@ impl ChartOptions {
                 .map(read_values)
                 .collect::<anyhow::Result<_>>()?;
             release.set_values(files, set.into_iter().map(str::to_owned).collect());
-            let rendered = release.render(helm).await;
+            let rendered = release.render(helm, &[]).await;
             rendered.with_context(|| format!("cannot render {}", release.chart.chart))?;
         }
         Ok(releases)

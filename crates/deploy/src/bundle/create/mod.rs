@@ -5,6 +5,7 @@ mod export;
 mod images;
 mod manifests;
 mod origins;
+mod sources;
 
 use std::path::{Path, PathBuf};
 
@@ -19,6 +20,7 @@ pub use self::{
     charts::{ChartOptions, is_remote_chart},
     images::ImageOptions,
     manifests::check_manifest,
+    sources::Sources,
 };
 use crate::chart::helm::Helm;
 
@@ -39,7 +41,11 @@ pub struct Options {
     pub program: Vec<ToolFile>,
     /// The Helm program of each architecture; empty for the one that renders the charts.
     pub helm: Vec<ToolFile>,
-    /// Leaves out skep and Helm, unless `program` or `helm` name them.
+    /// The kustomize program of each architecture, for [`Sources`]; empty for that on `PATH`.
+    pub kustomize: Vec<ToolFile>,
+    /// As `kustomize`.
+    pub sops: Vec<ToolFile>,
+    /// Leaves out the programs that are not named.
     pub no_programs: bool,
     /// Docker's packages, for machines without it.
     pub engine: Vec<ToolFile>,
@@ -70,6 +76,14 @@ impl Packer {
         Ok(Self { options, base })
     }
 
+    /// The Helm that renders charts on this machine.
+    ///
+    /// # Errors
+    /// If there is none.
+    pub fn helm(&self, ctx: &Context) -> anyhow::Result<Helm> {
+        self.options.rendering_helm(ctx)
+    }
+
     /// Writes the bundle, and opens it. `signing_key` may create a key, so it is called only once charts and programs are checked.
     ///
     /// # Errors
@@ -77,13 +91,19 @@ impl Packer {
     pub async fn pack(
         self,
         objects: Vec<Value>,
+        sources: Option<Sources>,
         signing_key: impl FnOnce() -> anyhow::Result<SigningKey>,
         ctx: &Context,
     ) -> anyhow::Result<Bundle> {
-        let Self { options, base } = self;
+        let Self { mut options, base } = self;
+        if let Some(sources) = &sources {
+            options.add_sources(sources)?;
+        }
         let output = options.output.as_path();
         manifests::warn_of_secrets(&objects, ctx);
-        let helm = options.rendering_helm(ctx)?;
+        let helm = (!options.charts.is_empty())
+            .then(|| options.rendering_helm(ctx))
+            .transpose()?;
         let releases = match &helm {
             Some(helm) => options.charts.render(helm, options.images.insecure, ctx).await?,
             None => Vec::new(),
@@ -92,7 +112,10 @@ impl Packer {
         let skep = Release::of(&programs)?;
         let helms = options.or_default(&options.helm, Tool::Helm, helm.map(|helm| helm.0))?;
         let key = signing_key()?;
-        let documents = objects
+        // The objects of the sources include the manifests.
+        let documents = sources
+            .as_ref()
+            .map_or(&objects, |sources| &sources.objects)
             .iter()
             .chain(releases.iter().flat_map(|release| &release.objects));
         let images = options
@@ -113,7 +136,14 @@ impl Packer {
             .try_for_each(|release| release.add_to(&mut builder))?;
         images::add(images, &mut builder, ctx).await?;
         ctx.note(format_args!("Packing {}", output.display()));
-        for tools in [&programs, &helms, &options.engine, &options.crun] {
+        for tools in [
+            &programs,
+            &helms,
+            &options.kustomize,
+            &options.sops,
+            &options.engine,
+            &options.crun,
+        ] {
             builder.add_tools(tools).await?;
         }
         builder.finish(&key).await?;
@@ -149,18 +179,29 @@ impl Options {
         Ok(())
     }
 
-    /// `None` without charts.
-    fn rendering_helm(&self, ctx: &Context) -> anyhow::Result<Option<Helm>> {
-        if self.charts.is_empty() {
-            return Ok(None);
-        }
+    /// Adds the snapshot as an image, and the programs with which a site renders it.
+    fn add_sources(&mut self, sources: &Sources) -> anyhow::Result<()> {
+        self.images.archive.insert(0, sources.layout.clone());
+        self.images.image.push(sources.snapshot.clone());
+        self.helm = self.or_default(&self.helm, Tool::Helm, sources::on_path("helm"))?;
+        self.kustomize = self.or_default(&self.kustomize, Tool::Kustomize, sources::on_path("kustomize"))?;
+        let sops = sources::on_path("sops").filter(|_| sources.decrypts);
+        self.sops = self.or_default(&self.sops, Tool::Sops, sops)?;
+        ensure!(
+            !sources.decrypts || self.no_programs || !self.sops.is_empty(),
+            "the site needs sops: put it on PATH, name it with --sops, or pass --no-programs"
+        );
+        Ok(())
+    }
+
+    fn rendering_helm(&self, ctx: &Context) -> anyhow::Result<Helm> {
         match self
             .helm
             .iter()
             .find(|file| file.architecture == Platform::host().architecture)
         {
-            Some(file) => Ok(Some(Helm(std::path::absolute(&file.path)?))),
-            None => Helm::find(ctx, None).map(Some),
+            Some(file) => Ok(Helm(std::path::absolute(&file.path)?)),
+            None => Helm::find(ctx, None),
         }
     }
 
@@ -175,7 +216,7 @@ impl Options {
         };
         let file = tool.parse(&default.to_string_lossy());
         Ok(vec![file.context(
-            "name the programs to bundle with --program and --helm, or pass --no-programs",
+            "name the programs to bundle with --program, --helm, --kustomize-program and --sops, or pass --no-programs",
         )?])
     }
 }

@@ -1,12 +1,13 @@
 //! A chart of a release: its values, its objects, and its part of the plan.
 
+mod adoption;
 mod upgrade;
 
 use std::collections::BTreeMap;
 
 use serde_json::Value;
 use skep_api::{ApplicationObject, yaml};
-use skep_client::{Header, documents::Document, format::object_name};
+use skep_client::{Header, discovery, documents::Document, format::object_name};
 use skep_deploy_bundle::{Bundle, Chart};
 use tokio::process::Command;
 
@@ -20,6 +21,7 @@ use super::{
 use crate::{
     app::{self, Content},
     chart::{
+        api_versions,
         claims::{DataHolders, Operation},
         helm::{Helm, capture},
         records,
@@ -27,9 +29,6 @@ use crate::{
         unpacked::Unpacked,
     },
 };
-
-/// A flag of Helm 3.16 and later.
-const SKIP_SCHEMA: &str = "--skip-schema-validation";
 
 pub(super) struct ChartRelease {
     pub chart: Chart,
@@ -69,13 +68,7 @@ impl ChartRelease {
             unpacked.add_values(text.as_bytes())?;
         }
         // The bundle's own values were checked where it was created.
-        if unpacked.has_remote_schema
-            && capture(helm.command().args(["template", "--help"]))
-                .await?
-                .contains(SKIP_SCHEMA)
-        {
-            unpacked.args.push(SKIP_SCHEMA.into());
-        }
+        unpacked.skip_remote_schema(&helm).await?;
         Ok(Self {
             chart: chart.clone(),
             rendered: content.rendered(chart)?,
@@ -218,11 +211,14 @@ impl ChartRelease {
         is_upgrade: bool,
     ) -> anyhow::Result<Vec<Value>> {
         let mut command = self.helm(session).await?;
-        command
-            .args(["template", "--dry-run=server"])
-            .args(&self.unpacked.args);
+        command.args(["template", "--dry-run=server"]);
+        self.unpacked.add_to(&mut command, &self.helm).await?;
+        // Helm 3 does not ask for them.
+        for versions in api_versions(&discovery::kinds(session.ctx).await?) {
+            command.arg(format!("--api-versions={versions}"));
+        }
         match capture(command.args(is_upgrade.then_some("--is-upgrade"))).await {
-            Ok(text) => Ok(yaml::manifests(&text)?),
+            Ok(text) => Ok(yaml::chart_documents(&text)?),
             Err(error) if is_transient(&error) => Err(error),
             Err(_) => Ok(self.rendered.clone()),
         }

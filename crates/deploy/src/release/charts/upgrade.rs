@@ -127,11 +127,12 @@ impl ChartRelease {
         }
         let timeout = Some(session.options.timeout).filter(|timeout| !timeout.is_zero());
         let mut command = self.helm(session).await?;
-        command
-            .args(["upgrade", "--install", "--reset-values"])
-            .args(&self.unpacked.args);
+        command.args(["upgrade", "--install", "--reset-values"]);
+        self.unpacked.add_to(&mut command, &self.helm).await?;
         if revision > 1 {
             command.args(self.helm.overwriting(session.ctx, &self.namespace, name).await?);
+        } else if self.adopts() && !self.helm.is_version_3().await? {
+            command.arg("--force-conflicts");
         }
         command.arg(format!("--labels={LABEL}={}-{revision}", self.fingerprint()));
         command.arg(format!(
@@ -147,7 +148,7 @@ impl ChartRelease {
             command.args(["--wait", "--wait-for-jobs"]);
         }
         tokio::select! {
-            result = capture(&mut command) => result.map(drop).with_context(|| format!("cannot deploy the release {name}")),
+            result = self.run_adopting(session, &mut command, revision > 1) => result.with_context(|| format!("cannot deploy the release {name}")),
             never = delays::report(session.ctx, &self.namespace) => match never {},
         }
     }

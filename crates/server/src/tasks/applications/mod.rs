@@ -8,6 +8,7 @@ mod executor;
 mod polls;
 mod process;
 mod slots;
+mod snapshot_copy;
 mod spec;
 mod status;
 mod wakes;
@@ -31,13 +32,14 @@ use super::{
     queue::{KeyedQueue, Requeue},
     runner::{Runner, Task},
 };
-use crate::{client_process::Connections, failure::Failure, replica::Replica};
+use crate::{client_process::Connections, failure::Failure, images::Images, replica::Replica};
 
 /// The handles of pulls.
 #[derive(Clone)]
 pub(crate) struct Puller {
     pub replica: Arc<Replica>,
     pub connections: Connections,
+    pub images: Arc<Images>,
 }
 
 /// The task for the sources that name one server, or none.
@@ -64,9 +66,9 @@ impl Puller {
 impl Pulls {
     pub(super) fn new(puller: Puller, server: Option<String>) -> Self {
         Self {
+            polls: Polls::new(puller.images.clone()),
             puller,
             server,
-            polls: Polls::default(),
             slots: Slots::default(),
             touched: Touched::default(),
             tracked: Mutex::default(),

@@ -16,7 +16,7 @@ use crate::{
 };
 
 /// The user and group `nobody`.
-const NOBODY: u32 = 65534;
+pub(super) const NOBODY: u32 = 65534;
 
 /// For a download over a thin link; the next run resumes it.
 const FETCH_TIMEOUT: Duration = Duration::from_hours(1);

@@ -23,6 +23,12 @@ pub(crate) struct CreateArgs {
     pub(super) split: Option<u64>,
     #[command(flatten)]
     pub(super) files: FileArgs,
+    /// Also pack the repositories, charts, bases and images that the Applications among the manifests pull, at any depth
+    #[arg(long)]
+    pub(super) sources: bool,
+    /// For --sources: manifests of a site's ConfigMaps and Secrets, with logins and variables. They are not packed; can be repeated
+    #[arg(long, value_name = "PATH")]
+    pub(super) site_objects: Vec<PathBuf>,
     /// A Compose file, whose stack is named by --namespace or as by Compose; can be repeated
     #[arg(long, value_name = "FILE")]
     pub(super) compose: Vec<PathBuf>,
@@ -41,7 +47,13 @@ pub(crate) struct CreateArgs {
     /// The Helm program; once for each architecture [default: that on PATH, if there are charts]
     #[arg(long, value_name = "[ARCH=]FILE", value_parser = |text: &str| Tool::Helm.parse(text))]
     pub(super) helm: Vec<ToolFile>,
-    /// Leave out skep and Helm, unless --program or --helm name them
+    /// For --sources: the kustomize program; once for each architecture [default: that on PATH]
+    #[arg(long, value_name = "[ARCH=]FILE", value_parser = |text: &str| Tool::Kustomize.parse(text))]
+    pub(super) kustomize_program: Vec<ToolFile>,
+    /// For --sources: the sops program; once for each architecture [default: that on PATH, if an application decrypts]
+    #[arg(long, value_name = "[ARCH=]FILE", value_parser = |text: &str| Tool::Sops.parse(text))]
+    pub(super) sops: Vec<ToolFile>,
+    /// Leave out skep, Helm, kustomize and sops, unless their flags name them
     #[arg(long)]
     pub(super) no_programs: bool,
     /// Docker for machines without it: .deb or .rpm packages, or its static .tgz

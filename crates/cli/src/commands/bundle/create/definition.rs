@@ -68,6 +68,8 @@ impl Definition {
             .map(|path| path.display().to_string());
         args.files.files.splice(..0, manifests);
         args.files.recursive |= self.take::<bool>("recursive")?;
+        args.sources |= self.take::<bool>("sources")?;
+        args.site_objects.splice(..0, self.paths("siteObjects")?);
         args.compose.splice(..0, self.paths("compose")?);
         args.project.env_file.splice(..0, self.paths("envFiles")?);
         args.project.profile.splice(..0, self.take::<Vec<_>>("profiles")?);
@@ -85,6 +87,9 @@ impl Definition {
         images.insecure |= self.take::<bool>("insecure")?;
         args.program.splice(..0, self.tools("programs", Tool::Skep)?);
         args.helm.splice(..0, self.tools("helm", Tool::Helm)?);
+        args.kustomize_program
+            .splice(..0, self.tools("kustomizeProgram", Tool::Kustomize)?);
+        args.sops.splice(..0, self.tools("sops", Tool::Sops)?);
         args.engine.splice(..0, self.tools("engine", Tool::Engine)?);
         args.crun.splice(..0, self.tools("crun", Tool::Crun)?);
         args.no_programs |= self.take::<bool>("noPrograms")?;

@@ -4,7 +4,7 @@ mod args;
 mod definition;
 mod objects;
 
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
 use skep_client::Context;
 use skep_deploy::bundle::create::{Options, Packer};
 
@@ -20,6 +20,11 @@ pub(super) async fn run(mut args: CreateArgs, ctx: &Context) -> anyhow::Result<(
         .output
         .as_deref()
         .context("name the file to write with --output, or as `output` in the definition")?;
+    ensure!(
+        args.sources
+            || args.site_objects.is_empty() && args.kustomize_program.is_empty() && args.sops.is_empty(),
+        "--site-objects, --kustomize-program and --sops are for --sources"
+    );
     let packer = Packer::new(Options {
         output: output.to_owned(),
         split: args.split,
@@ -28,17 +33,33 @@ pub(super) async fn run(mut args: CreateArgs, ctx: &Context) -> anyhow::Result<(
         since: args.since,
         program: args.program,
         helm: args.helm,
+        kustomize: args.kustomize_program,
+        sops: args.sops,
         no_programs: args.no_programs,
         engine: args.engine,
         crun: args.crun,
     })?;
-    let objects = [
+    let mut objects = [
         objects::read(&args.files, ctx)?,
         objects::convert(&args.compose, &args.project, ctx)?,
     ]
     .concat();
+    let mut sources = None;
+    if args.sources {
+        let site = objects::of_site(&args.site_objects)?;
+        let helm = packer.helm(ctx).ok();
+        sources = Some(
+            Box::pin(skep_deploy_pull::record_sources(
+                &mut objects,
+                &site,
+                helm.as_ref(),
+                ctx,
+            ))
+            .await?,
+        );
+    }
     let signing_key = || keys::signing_key(ctx, args.key.as_deref());
-    let bundle = packer.pack(objects, signing_key, ctx).await?;
+    let bundle = packer.pack(objects, sources, signing_key, ctx).await?;
     let parts = args
         .split
         .map_or(1, |part_bytes| bundle.size().div_ceil(part_bytes));

@@ -36,6 +36,15 @@ pub(super) fn read(files: &FileArgs, ctx: &Context) -> anyhow::Result<Vec<Value>
     Ok(objects)
 }
 
+/// The documents of `--site-objects`.
+pub(super) fn of_site(paths: &[PathBuf]) -> anyhow::Result<Vec<Value>> {
+    let files = Vec::from_iter(paths.iter().map(|path| path.display().to_string()));
+    let mut errors = Vec::new();
+    let read = skep_deploy::manifests::read(&files, true, |error| errors.push(format!("{error:#}")));
+    ensure!(errors.is_empty(), "--site-objects: {}", errors.join("; "));
+    Ok(read.into_iter().flat_map(|(_, documents)| documents).collect())
+}
+
 /// The objects of a Compose project, as `skep convert` prints them; none without files.
 pub(super) fn convert(files: &[PathBuf], project: &ProjectArgs, ctx: &Context) -> anyhow::Result<Vec<Value>> {
     if files.is_empty() {

@@ -1,0 +1,146 @@
+//! Charts in Helm repositories and in registries.
+
+use anyhow::{Context as _, bail, ensure};
+use skep_api::{Application, ApplicationSource, ChartSource, VersionRange};
+use skep_deploy_pull_plan::{ChartVersion, PullSpec};
+use skep_image_registry::{Reference, Remote, digest_of, fetch_manifest, read_blob};
+
+use super::{
+    chart_index::ChartIndex,
+    login::{Login, is_same_host},
+    oci, web,
+};
+
+/// A release has to hold it.
+const PACKAGE_BYTES_MAX: usize = 16 << 20;
+
+const OCI: &str = "oci://";
+
+/// A listing: of all charts of a Helm repository, or of the one version that a registry has for this chart.
+pub(super) async fn offer(spec: &PullSpec, chart: &ChartSource, login: Login<'_>) -> anyhow::Result<String> {
+    if !chart.repository.starts_with(OCI) {
+        return ChartIndex::new(&chart.repository, login, &spec.directory)?
+            .listing()
+            .await;
+    }
+    let remote = login.registry();
+    let image = image(chart)?;
+    let line = |version: &str, digest: &str| {
+        ChartVersion {
+            name: &chart.name,
+            version,
+            digest,
+            url: "",
+        }
+        .to_string()
+    };
+    let is_range = chart.version.parse::<VersionRange>().is_ok() && !is_complete(&chart.version);
+    let mut version = chart.version.clone();
+    if !chart.digest.is_empty() && !version.contains(' ') {
+        return Ok(line(&version, &chart.digest));
+    }
+    if is_range {
+        // A tag cannot have the plus sign of a version.
+        let tags = remote.tags(&image).await?;
+        let listing = String::from_iter(tags.iter().map(|tag| line(&tag.replace('_', "+"), "")));
+        let Ok(chosen) = ChartVersion::choose(&listing, chart) else {
+            return Ok(listing);
+        };
+        chosen.version.clone_into(&mut version);
+    }
+    let manifest = fetch_manifest(&remote, &image.with_tag(&version.replace('+', "_"))?).await?;
+    Ok(line(&version, &manifest.digest.to_string()))
+}
+
+/// The revision and the package of the chart's best version.
+pub(super) async fn download(
+    spec: &PullSpec,
+    chart: &ChartSource,
+    login: Login<'_>,
+) -> anyhow::Result<(String, Vec<u8>)> {
+    let repository = &chart.repository;
+    if repository.starts_with(OCI) {
+        let listing = offer(spec, chart, login).await?;
+        let chosen = ChartVersion::choose(&listing, chart).map_err(anyhow::Error::msg)?;
+        let package = from_registry(&login.registry(), &image(chart)?.at(chosen.digest.parse()?)).await?;
+        return Ok((chosen.revision(repository), package));
+    }
+    let index = ChartIndex::new(repository, login, &spec.directory)?;
+    let mut listing = index.last_listing();
+    if chart.digest.is_empty() || ChartVersion::choose(&listing, chart).is_err() {
+        listing = index.listing().await?;
+    }
+    let chosen = ChartVersion::choose(&listing, chart).map_err(anyhow::Error::msg)?;
+    let url = if chosen.url.starts_with(OCI) {
+        chosen.url.to_owned()
+    } else {
+        index.url(chosen.url)?
+    };
+    if !is_same_host(&index.url("")?, &url) {
+        super::check_allowed(spec, &url)?;
+    }
+    let package = match url.strip_prefix(OCI) {
+        Some(name) => from_registry(&login.registry_at(repository, &url), &name.parse()?).await?,
+        None => web::body(web::get(login, repository, &url, &[]).await?, PACKAGE_BYTES_MAX).await?,
+    };
+    let actual = digest_of(&package).to_string();
+    for expected in [chosen.digest, &chart.digest] {
+        ensure!(
+            expected.is_empty() || expected == actual,
+            "the package of version {} has the digest {actual}, not {expected}: it is damaged, or was replaced",
+            chosen.version
+        );
+    }
+    Ok((chosen.revision(repository), package))
+}
+
+/// Refuses other content under the version of the last revision, unless the source pins it or a sync asks for it. Tags such as
+/// `latest` are meant to move.
+pub(super) fn check_is_not_replaced(
+    chart: &ChartSource,
+    revision: &str,
+    app: &Application,
+) -> anyhow::Result<()> {
+    let Some(status) = &app.status.source else {
+        return Ok(());
+    };
+    let request = app.metadata.annotations.get(ApplicationSource::SYNC);
+    let is_wanted = !chart.digest.is_empty() || request.is_some_and(|request| *request != status.request);
+    let pinned = |revision| ChartVersion::pinned(chart, revision).filter(|one| !one.digest.is_empty());
+    if let Some((old, new)) = pinned(&status.revision).zip(pinned(revision))
+        && !is_wanted
+        && is_complete(&new.version)
+        && old.version == new.version
+        && old.digest != new.digest
+    {
+        bail!(
+            "the chart was replaced under its version, which had the digest {}: if you trust the new one, run {}",
+            old.digest,
+            app.command("sync")
+        );
+    }
+    Ok(())
+}
+
+/// True for a version with all three numbers.
+fn is_complete(version: &str) -> bool {
+    semver::Version::parse(version.trim_start_matches('v')).is_ok()
+}
+
+fn image(chart: &ChartSource) -> anyhow::Result<Reference> {
+    let repository = chart.repository.trim_start_matches(OCI).trim_end_matches('/');
+    let host = repository.split('/').next().unwrap_or_default();
+    // Else the name would be one of the default registry, which would get the login.
+    ensure!(
+        host.contains(['.', ':']) || host == "localhost",
+        "the host of {} needs its domain or its port",
+        chart.repository
+    );
+    Ok(format!("{repository}/{}", chart.name).parse()?)
+}
+
+async fn from_registry(remote: &Remote, image: &Reference) -> anyhow::Result<Vec<u8>> {
+    let manifest = fetch_manifest(remote, image).await?;
+    let layer = oci::archive_layer(&manifest).context("the artifact is no chart")?;
+    Ok(read_blob(remote, image, layer, PACKAGE_BYTES_MAX).await?.into())
+}

@@ -1,0 +1,29 @@
+//! [`Sources`]: the repositories and charts that the Applications of a bundle pull.
+
+use std::{env, path::PathBuf};
+
+use serde_json::Value;
+use skep_image_registry::Reference;
+use tempfile::TempDir;
+
+/// A snapshot that is ready to be packed.
+#[derive(Debug)]
+pub struct Sources {
+    /// With its digest.
+    pub snapshot: Reference,
+    /// The OCI layout that has it.
+    pub layout: PathBuf,
+    /// The objects of all applications. They may be decrypted, and only serve to find images.
+    pub objects: Vec<Value>,
+    /// True if an application needs sops.
+    pub decrypts: bool,
+    /// Holds the layout.
+    pub scratch: TempDir,
+}
+
+pub(super) fn on_path(program: &str) -> Option<PathBuf> {
+    let directories = env::var_os("PATH")?;
+    env::split_paths(&directories)
+        .map(|directory| directory.join(program))
+        .find(|path| path.is_file())
+}
