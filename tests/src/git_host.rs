@@ -48,7 +48,7 @@ impl GitHost {
             "nginx.conf",
             format!(
                 "daemon off; master_process off; pid nginx.pid; error_log nginx.log; events {{}}
-                http {{ log_format short '$uri $http_range'; access_log access.log short; server {{
+                http {{ log_format short '$uri $http_range $status'; access_log access.log short; server {{
                   listen 127.0.0.1:{web} ssl; ssl_certificate tls.crt; ssl_certificate_key tls.key;
                   auth_basic git; auth_basic_user_file users; absolute_redirect off;
                   location /files/ {{ root {root}; }}

@@ -1,7 +1,11 @@
 //! Applications that the cluster pulls: from a real Git server over HTTPS and SSH, from Debian's registry, a URL and a stick.
 
 mod accounts;
+mod chart_releases;
+mod chart_sources;
+mod git_servers;
 mod safety;
+mod snapshots;
 
 use std::{
     path::Path,
@@ -27,7 +31,7 @@ const SYNCED: &str =
 struct Site {
     workstation: Workstation,
     cluster: ControlPlane,
-    _programs: TempDir,
+    programs: TempDir,
 }
 
 /// This machine, with a directory for programs and temporary files.
@@ -65,8 +69,15 @@ impl Site {
         Self {
             workstation: Workstation::with_config(&cluster.config()),
             cluster,
-            _programs: programs,
+            programs,
         }
+    }
+
+    /// Packages the chart in a directory, and adds it to the repository `files/charts` of the Git host.
+    fn publish(&self, directory: &str) {
+        self.workstation.ok(&format!(
+            "helm package {directory} -d files/charts; helm repo index files/charts"
+        ));
     }
 
     fn git_host(&self) -> GitHost {
