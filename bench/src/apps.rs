@@ -1,8 +1,11 @@
-//! Benchmark: applications that follow a Git repository. The time from a webhook to the new pod, and the cost of many that do not change.
+//! Benchmark: applications that follow a Git or Helm repository. The time from a webhook to the new pod, and the cost of many that do not change.
 
-use std::time::Duration;
+use std::{fs, os::unix::fs::PermissionsExt, path::Path, process::Command, time::Duration};
 
-use skep_tests::{ControlPlane, GitHost, SLEEPER, as_soon_as, eventually, skep_binary};
+use skep_tests::{
+    ControlPlane, GitHost, Host, Loopback, SLEEPER, as_soon_as, eventually, kubernetes::in_repository,
+    skep_binary,
+};
 
 use crate::{
     process::cpu_seconds_with_children,
@@ -17,8 +20,45 @@ const WITHIN: Duration = Duration::from_secs(1200);
 /// As in a company's repository, several applications are directories of one.
 const APPS_PER_REPOSITORY: usize = 10;
 
+/// Makes an index of 30 MB, as the largest public repositories have.
+const OTHER_VERSIONS: usize = 20_000;
+
+/// This machine, with Helm in a directory that the user `nobody` can use.
+struct WithHelm<'a>(&'a Path);
+
+impl Host for WithHelm<'_> {
+    fn command(&self, program: &Path) -> Command {
+        let mut command = Loopback.command(program);
+        command
+            .env("PATH", format!("{}:/usr/bin:/bin", self.0.display()))
+            .env("TMPDIR", self.0);
+        command
+    }
+
+    fn address(&self) -> String {
+        Loopback.address()
+    }
+}
+
 pub(crate) fn run(report: &mut Report, rounds: usize, count: usize) {
-    let plane = ControlPlane::on_loopback(1);
+    with_server(|plane, host| {
+        webhook(report, rounds, plane, host);
+        unchanged(report, count, plane, host);
+    });
+    with_server(|plane, host| unchanged_charts(report, count, plane, host));
+}
+
+fn with_server(measure: impl FnOnce(&ControlPlane, &GitHost)) {
+    let programs = tempfile::tempdir().expect("a directory");
+    fs::set_permissions(&programs, PermissionsExt::from_mode(0o1777)).expect("it is this user's");
+    fs::copy(
+        in_repository("target/clients/bin/helm"),
+        programs.path().join("helm"),
+    )
+    .expect("Helm is installed");
+    let mut plane = ControlPlane::new();
+    plane.add_server(&WithHelm(programs.path()), &[]);
+    plane.wait_for_voters(1);
     let directory = tempfile::tempdir().expect("a directory");
     let host = GitHost::start(directory.path());
     let skep = format!(
@@ -27,8 +67,7 @@ pub(crate) fn run(report: &mut Report, rounds: usize, count: usize) {
         skep_binary().display()
     );
     host.run(&format!("{skep}; {}", GitHost::SECRETS));
-    webhook(report, rounds, &plane, &host);
-    unchanged(report, count, &plane, &host);
+    measure(&plane, &host);
 }
 
 fn commit(host: &GitHost, manifest: &str) {
@@ -98,10 +137,66 @@ fn unchanged(report: &mut Report, count: usize, plane: &ControlPlane, host: &Git
              spec: {{source: {{git: {git}, path: {number}.yaml, secretName: https, serviceAccountName: skep-app-web}}}}}}\n"
         )
     });
-    plane.apply(&String::from_iter(manifests));
-    eventually("all are synced", WITHIN, || {
-        (plane.ok(&["app", "ls"]).matches("Synced").count() > count).then_some(())
+    install(plane, &String::from_iter(manifests), count + 1);
+    watch(
+        report,
+        plane,
+        &format!("{count} unchanged applications, Git's included"),
+    );
+}
+
+/// Each application has a chart of its own from one repository, and its values from Git.
+fn unchanged_charts(report: &mut Report, count: usize, plane: &ControlPlane, host: &GitHost) {
+    eprintln!("apps: installing {count} charts");
+    let helm = in_repository("target/clients/bin/helm");
+    let filler = "    - a-keyword-of-this-chart\\n".repeat(45);
+    host.run(&format!(
+        r#"for number in $(seq {count}); do mkdir -p charts/$number/templates
+          echo "{{apiVersion: v2, name: chart-$number, version: 1.0.0}}" >charts/$number/Chart.yaml
+          echo "{{apiVersion: v1, kind: ConfigMap, metadata: {{name: map-$number}}}}" >charts/$number/templates/map.yaml
+        done
+        {helm} package charts/* -d files; {helm} repo index files
+        (echo '  other:'; for number in $(seq {OTHER_VERSIONS}); do
+          printf "  - version: 1.0.$number\n    digest: a%063d\n    urls: [other-1.0.$number.tgz]\n    keywords:\n{filler}" $number
+        done) >others; sed -i '/^entries:/r others' files/index.yaml"#,
+        helm = helm.display()
+    ));
+    commit(host, "replicas: 1");
+    plane.ok(&[
+        "create",
+        "rolebinding",
+        "charts",
+        "--clusterrole=edit",
+        "--serviceaccount=default:default",
+    ]);
+    let url = &host.https;
+    let manifests = (1..=count).map(|number| {
+        format!(
+            "---\n{{apiVersion: skep.io/v1, kind: Application, metadata: {{name: app-{number}}}, spec: {{source: {{\
+             chart: {{repository: '{url}/files', name: chart-{number}, version: 1.x, secretName: https}}, \
+             git: {{url: '{url}/work/.git'}}, valuesFiles: [web.yaml], secretName: https, serviceAccountName: default}}}}}}\n"
+        )
     });
+    let manifests = String::from_iter(manifests);
+    let seconds = timed(|| install(plane, &manifests, count));
+    eprintln!("apps: they were installed in {seconds:.0} s");
+    host.run(": >access.log");
+    watch(
+        report,
+        plane,
+        &format!("{count} unchanged charts of an index of 30 MB"),
+    );
+    host.run("grep 'index.yaml - 304' access.log; ! grep -e 'index.yaml - 200' -e tgz access.log");
+}
+
+fn install(plane: &ControlPlane, manifests: &str, total: usize) {
+    plane.apply(manifests);
+    eventually("all are synced", WITHIN, || {
+        (plane.ok(&["app", "ls"]).matches("Synced").count() >= total).then_some(())
+    });
+}
+
+fn watch(report: &mut Report, plane: &ControlPlane, subject: &str) {
     eprintln!("apps: watching the server for {WATCHED:?}");
     let versions = || {
         plane.ok(&[
@@ -121,9 +216,7 @@ fn unchanged(report: &mut Report, count: usize, plane: &ControlPlane, host: &Git
         written,
         "an application that has not changed was written"
     );
-    let row = format!(
-        "processor time of one core with {count} unchanged applications, Git's included, against the bound"
-    );
+    let row = format!("processor time of one core with {subject}, against the bound");
     report.add(Row::new("apps", row, [percent, 1.0], "%", 1.0));
 }
 
