@@ -10,7 +10,7 @@ use std::{collections::BTreeSet, path::PathBuf};
 
 use anyhow::{Context as _, ensure};
 use serde_json::Value;
-use skep_api::{Application, ApplicationSource, ObjectKey, Resource};
+use skep_api::{Application, ApplicationSource, Kind, Object, ObjectKey, Resource};
 use skep_client::Context;
 use skep_deploy::{
     bundle::create::Sources,
@@ -65,6 +65,14 @@ pub async fn record_sources(
         manifests.iter().any(takes_snapshot),
         "--sources needs an Application with git, oci or chart among the manifests: `skep app add --dry-run` prints one"
     );
+    // The snapshot is recorded for namespaces, so the installing command must not choose another.
+    for manifest in &mut *manifests {
+        if Object::kind_of(manifest).is_ok_and(Kind::namespaced)
+            && manifest["metadata"]["namespace"].is_null()
+        {
+            manifest["metadata"]["namespace"] = ctx.namespace().into();
+        }
+    }
     let scratch = private_directory()?;
     let [directory, layout] = ["work", "sources"].map(|name| scratch.path().join(name));
     std::fs::create_dir(&directory)?;
