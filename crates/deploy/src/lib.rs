@@ -23,6 +23,7 @@ pub mod rollout;
 pub mod running;
 pub mod stack;
 pub mod support_bundle;
+mod sync_order;
 mod untyped;
 pub mod upgrade;
 pub mod volume;

@@ -4,17 +4,19 @@ use std::fmt;
 
 use futures::{StreamExt, TryStreamExt, stream};
 use serde_json::Value;
+use skep_api::{Application, ApplicationSource, Kind, merge::LAST_APPLIED};
 use skep_client::{Context, Header, discovery, documents::Document, errors, format::object_name, reads};
 
-const ARGO_HOOK: &str = "argocd.argoproj.io/hook";
-const ARGO_OPTIONS: &str = "argocd.argoproj.io/sync-options";
-const HELM_HOOK: &str = "helm.sh/hook";
+use crate::sync_order::{self, ARGO_OPTIONS, ARGO_WAVE, Hook, hook_annotation, lists};
+
+pub(crate) const HELM_POLICY: &str = "helm.sh/resource-policy";
+pub(crate) const HELM_RELEASE: &str = "meta.helm.sh/release-name";
 const FLUX_APPLY: &str = "kustomize.toolkit.fluxcd.io/ssa";
 const FLUX_IGNORE: Mark<'_> = Mark(FLUX_APPLY, "Ignore");
 const FLUX_DISABLED: Mark<'_> = Mark("kustomize.toolkit.fluxcd.io/reconcile", "disabled");
 
 const AGAINST_DELETION: [Mark<'_>; 8] = [
-    Mark("helm.sh/resource-policy", "keep"),
+    Mark(HELM_POLICY, "keep"),
     Mark("kustomize.toolkit.fluxcd.io/prune", "disabled"),
     FLUX_DISABLED,
     FLUX_IGNORE,
@@ -22,18 +24,6 @@ const AGAINST_DELETION: [Mark<'_>; 8] = [
     Mark(ARGO_OPTIONS, "Prune=confirm"),
     Mark(ARGO_OPTIONS, "Delete=false"),
     Mark(ARGO_OPTIONS, "Delete=confirm"),
-];
-
-/// The hooks that are part of an installation or an upgrade.
-const RELEASE_HOOKS: [&str; 8] = [
-    "PreSync",
-    "Sync",
-    "PostSync",
-    "crd-install",
-    "pre-install",
-    "post-install",
-    "pre-upgrade",
-    "post-upgrade",
 ];
 
 /// The most reads in flight.
@@ -45,10 +35,19 @@ pub(crate) struct Mark<'a>(&'static str, &'a str);
 
 /// The mark that protects a live object from pruning.
 pub(crate) fn against_deletion(object: &Value) -> Option<Mark<'_>> {
+    // A dropped child has this mark only so that Helm leaves its removal to the pruning.
+    let is_dropped_child = Header::of(object).annotation(Application::DROPPED_BY).is_some()
+        && Header::of(object).annotation(HELM_RELEASE).is_some();
     AGAINST_DELETION
         .into_iter()
+        .filter(|mark| !is_dropped_child || mark.0 != HELM_POLICY)
         .find(|mark| mark.is_on(object))
         .or_else(|| against_creation(object))
+}
+
+/// True for the key of a mark that protects a live object.
+pub(crate) fn is_protective(key: &str) -> bool {
+    AGAINST_DELETION.iter().any(|mark| mark.0 == key)
 }
 
 /// The mark that keeps a manifest from being applied to its existing object.
@@ -63,23 +62,61 @@ pub(crate) fn against_update(manifest: &Value, live: &Value) -> Option<Mark<'sta
     })
 }
 
-/// Drops the manifests that are not meant for a release, with a warning for each.
+/// Drops the manifests that are not meant for a release, with a warning for each, and makes the others fit to be applied.
 pub(crate) fn retain_released(ctx: &Context, manifests: &mut Vec<Value>) {
-    manifests.retain(|manifest| {
+    manifests.retain_mut(|manifest| {
+        sync_order::generate_name(manifest);
+        if sync_order::is_of(manifest, Kind::Application) {
+            strip_record(manifest);
+        }
         let mark = against_creation(manifest);
         if let Some(mark) = mark {
             ctx.warn(format_args!(
                 "{} is not applied: it has {mark}",
                 object_name(manifest)
             ));
-        } else if let Some(hook) = hook(manifest) {
+        } else if let Some(wave) = Header::of(manifest).annotation(ARGO_WAVE)
+            && wave.parse::<i64>().is_err()
+        {
             ctx.warn(format_args!(
-                "{} is applied like any other object, although it has {hook}",
+                "{ARGO_WAVE} of {} is ignored: {wave:?} is no integer",
                 object_name(manifest)
             ));
         }
         mark.is_none()
     });
+}
+
+/// Reduces an Application to the fields that people write, as its manifest may be the output of `get -o yaml`.
+fn strip_record(app: &mut Value) {
+    let recorded: [(&str, &[&str]); 5] = [
+        ("", &["status"]),
+        ("/spec", &["origin", "releases", "objects", "charts"]),
+        (
+            "/metadata",
+            &[
+                "uid",
+                "resourceVersion",
+                "generation",
+                "creationTimestamp",
+                "managedFields",
+            ],
+        ),
+        ("/metadata/annotations", &Application::RECORD_ANNOTATIONS),
+        (
+            "/metadata/annotations",
+            &[LAST_APPLIED, ApplicationSource::SYNC, ApplicationSource::CHECK],
+        ),
+    ];
+    for (pointer, names) in recorded {
+        if let Some(Value::Object(fields)) = app.pointer_mut(pointer) {
+            fields.retain(|name, _| !names.contains(&name.as_str()));
+        }
+    }
+    // Else self-healing would resume a child in the middle of its rollback.
+    if let Some(Value::Object(source)) = app.pointer_mut("/spec/source") {
+        source.retain(|name, value| name != "suspend" || *value != false);
+    }
 }
 
 /// Drops the documents whose existing objects are not to be changed, with a note for each.
@@ -106,31 +143,15 @@ pub(crate) async fn updatable(ctx: &Context, documents: Vec<Document>) -> anyhow
     Ok(checked.into_iter().flatten().collect())
 }
 
-/// Hooks for deletions, failures, rollbacks and tests, and those that are unknown.
+/// Hooks for deletions, rollbacks and tests, and those that are unknown.
 fn against_creation(object: &Value) -> Option<Mark<'_>> {
     let is_for_others = |Mark(_, events): &Mark<'_>| {
-        lists(events, "Skip") || !RELEASE_HOOKS.iter().any(|event| lists(events, event))
+        lists(events, "Skip") || Hook::of(object).is_none() && !lists(events, "crd-install")
     };
-    hook(object)
+    hook_annotation(object)
+        .map(|(key, events)| Mark(key, events))
         .filter(is_for_others)
         .or(Some(FLUX_IGNORE).filter(|mark| mark.is_on(object)))
-}
-
-/// Argo CD's own annotation goes before Helm's.
-fn hook(object: &Value) -> Option<Mark<'_>> {
-    let stated = |key| {
-        Some(Mark(
-            key,
-            Header::of(object)
-                .annotation(key)
-                .filter(|events| !events.is_empty())?,
-        ))
-    };
-    stated(ARGO_HOOK).or_else(|| stated(HELM_HOOK))
-}
-
-fn lists(list: &str, word: &str) -> bool {
-    list.split(',').any(|item| item.trim().eq_ignore_ascii_case(word))
 }
 
 impl Mark<'_> {
@@ -153,6 +174,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::sync_order::{ARGO_HOOK, HELM_HOOK};
 
     #[test]
     fn each_mark_forbids_its_own_verbs() {
@@ -164,7 +186,8 @@ mod tests {
             (FLUX_DISABLED.0, "disabled", "update delete"),
             (FLUX_APPLY, "IfNotPresent", "update"),
             (FLUX_APPLY, "Ignore", "create update delete"),
-            (ARGO_HOOK, "PostDelete,SyncFail", "create delete"),
+            (ARGO_HOOK, "PostDelete", "create delete"),
+            (ARGO_HOOK, "PostDelete,SyncFail", ""),
             (ARGO_HOOK, "PreSync", ""),
             (HELM_HOOK, "test", "create delete"),
             (HELM_HOOK, "pre-install,pre-delete", ""),

@@ -38,6 +38,9 @@ pub struct Content {
     /// The files of a stack. They are not part of the digest: a changed comment makes no new release.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub project: Option<StoredProject>,
+    /// True if fields that people add to the objects are drift. Releases of skep 0.19 lack it, so that an upgrade changes no object.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub forbids_additions: bool,
 }
 
 impl Content {
@@ -94,8 +97,13 @@ impl Content {
         serde_json::to_vec(self).expect("all keys are strings")
     }
 
-    /// Packages and rendered charts differ from one bundle to the next, also for the same chart: `charts` stand for them.
-    pub(crate) fn digest(&self, charts: &[String]) -> String {
+    /// Packages and rendered charts differ from one bundle to the next, also for the same chart: their names and fingerprints stand for them.
+    pub(crate) fn digest(&self, charts: &[(String, String)]) -> String {
+        let charts = Vec::from_iter(
+            charts
+                .iter()
+                .map(|(chart, fingerprint)| format!("{chart} {fingerprint}")),
+        );
         let digest_input =
             serde_json::json!([self.manifests, self.images, self.patches, self.variables, charts]);
         digest_of(digest_input.to_string().as_bytes()).to_string()

@@ -7,8 +7,16 @@ use skep_proto::{ApplyRequest, Validation, WriteOptions, WriteResult};
 
 use crate::{
     apply::{apply_strictly, send},
-    marks, recreate,
+    marks, recreate, sync_order,
 };
+
+/// Kinds with data. Applying a release again only creates them, and their drift is patched.
+pub(super) const NOT_REAPPLIED: [Kind; 4] = [
+    Kind::Namespace,
+    Kind::CustomResourceDefinition,
+    Kind::PersistentVolumeClaim,
+    Kind::PersistentVolume,
+];
 
 /// The effect that applying a document would have.
 #[derive(Debug)]
@@ -27,6 +35,9 @@ pub enum Drift {
 /// If the server cannot be reached, or refuses the document.
 pub async fn drift(ctx: &Context, document: &Document) -> anyhow::Result<Option<Drift>> {
     let id = &document.id;
+    if sync_order::is_applied_once(&document.value) {
+        return Ok(None);
+    }
     let is_served = !id.kind.is_custom() || discovery::kinds(ctx).await?.contains(&id.kind);
     let live = if is_served {
         reads::find(ctx, id).await?
@@ -52,14 +63,14 @@ pub async fn drift(ctx: &Context, document: &Document) -> anyhow::Result<Option<
 ///
 /// # Errors
 /// As [`drift`].
-pub async fn drifted(ctx: &Context, documents: Vec<Document>) -> anyhow::Result<Vec<(Document, Drift)>> {
+pub(super) async fn drifted(
+    ctx: &Context,
+    documents: Vec<Document>,
+) -> anyhow::Result<Vec<(Document, Drift)>> {
     let mut found = Vec::new();
     for document in documents {
         let drift = match document.id.kind {
-            Kind::Namespace
-            | Kind::CustomResourceDefinition
-            | Kind::PersistentVolumeClaim
-            | Kind::PersistentVolume => {
+            kind if NOT_REAPPLIED.contains(&kind) => {
                 let live = skep_client::errors::if_permitted(reads::find(ctx, &document.id).await)?;
                 matches!(live, Some(None)).then_some(Drift::Missing)
             }
@@ -118,7 +129,7 @@ pub(crate) async fn heal_chart(
 }
 
 /// Without the fields in which any two clusters differ.
-fn comparable(mut object: Value) -> Value {
+pub(super) fn comparable(mut object: Value) -> Value {
     let own: [(&str, &[&str]); 4] = [
         ("", &["status"]),
         ("/metadata", &["uid", "generation", "creationTimestamp"]),

@@ -3,7 +3,12 @@
 //! A release is recorded before its first object is written, and an object is listed before it is created. So whatever an
 //! interrupted installation has left behind, the next one finds and prunes it.
 
+mod account;
+mod additions;
+mod children;
+mod comparison;
 mod content;
+mod corrections;
 mod draft;
 mod drift;
 mod history;
@@ -17,26 +22,29 @@ mod removal;
 mod revisions;
 mod store;
 mod texts;
+mod unchanged;
 mod verbs;
 
 pub use self::{
+    account::{account_name, binding_name},
+    comparison::{differences, sync},
     content::{Content, check_patches, read_patches},
     draft::{Draft, check_is_not_pulled},
-    drift::{Drift, drift, drifted, drop_bookkeeping},
+    drift::{Drift, drift, drop_bookkeeping},
     identity::{Origin, check_name},
     postponed::finish_pruning,
     project::StoredProject,
     prune::Pruning,
-    pulled::{account_name, await_source, binding_name, pull_now, roll_back_pulled},
+    pulled::{await_source, pull_now, roll_back_pulled},
     removal::{removal_text, remove},
     revisions::record_revisions,
     texts::Text,
-    verbs::{Recovery, documents, get, roll_back, site_variables, sync},
+    verbs::{Recovery, change_values, get, roll_back, site_variables},
 };
 pub(crate) use self::{
     drift::heal_chart,
     project::{Outline, StoredFile},
-    prune::{Preview, preview_pruning, prune, prune_conflicting, stop_predecessors},
+    prune::{Preview, Pruned, preview_pruning, prune, prune_conflicting, stop_predecessors},
     record::{Record, entry, forget},
     revisions::{absorb, entries, is_absorbed},
     verbs::{recover, stack_content},

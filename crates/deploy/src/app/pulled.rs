@@ -10,16 +10,6 @@ use crate::release::{InstallOptions, Session};
 /// How long a server has to stop a pull.
 const WITHDRAWAL_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(15);
 
-/// The name of the ServiceAccount that `skep app add` creates, and of its RoleBinding.
-pub fn account_name(app: &str) -> String {
-    format!("skep-app-{app}")
-}
-
-/// The name of that account's ClusterRoleBinding.
-pub fn binding_name(namespace: &str, app: &str) -> String {
-    format!("skep-app:{namespace}:{app}")
-}
-
 /// Has the cluster install the source's revision now, and waits for that. A suspended source is resumed.
 ///
 /// # Errors
@@ -43,7 +33,7 @@ pub async fn pull_now(ctx: &Context, app: &Application, options: &InstallOptions
             .is_some_and(|status| status.request == request)
     };
     let app = until(ctx, app, options, is_answered).await?;
-    let app = await_upgrade(ctx, app, options).await?;
+    let app = await_progress(ctx, app, options).await?;
     conclude(ctx, &app, options, &["Synced"]).await
 }
 
@@ -59,12 +49,12 @@ pub async fn await_source(ctx: &Context, app: &Application, options: &InstallOpt
             && app.status.source.as_ref().map(|status| &status.observed) == wanted.as_ref()
     };
     let app = until(ctx, app, options, is_answered).await?;
-    let app = await_upgrade(ctx, app, options).await?;
+    let app = await_progress(ctx, app, options).await?;
     conclude(ctx, &app, options, &["Synced", "Drifted", "Waiting", "Absent"]).await
 }
 
-/// Waits for the upgrade of skep that a pull has started, and for the pull after it. The servers restart meanwhile.
-async fn await_upgrade(
+/// Waits for the dependencies and the waves of a pull, and for an upgrade of skep that it has started, during which the servers restart.
+async fn await_progress(
     ctx: &Context,
     app: Application,
     options: &InstallOptions,
@@ -72,13 +62,18 @@ async fn await_upgrade(
     let progress = |app: &Application| {
         let synced = Condition::find(&app.status.conditions, Application::SYNCED);
         synced
-            .filter(|synced| synced.reason == "Upgrading")
-            .map(|synced| synced.message.clone())
+            .filter(|synced| {
+                matches!(
+                    &*synced.reason,
+                    "Upgrading" | "Progressing" | "DependencyNotReady"
+                )
+            })
+            .map(|synced| format!("{}: {}", synced.reason, synced.message))
     };
     let (Some(message), session) = (progress(&app), Session { ctx, options }) else {
         return Ok(app);
     };
-    session.print_line(&format!("Upgrading: {message}"))?;
+    session.print_line(&message)?;
     session
         .retry(async || until(ctx, &app, options, |app| progress(app).is_none()).await)
         .await
@@ -135,7 +130,7 @@ pub async fn roll_back_pulled(
 }
 
 /// A server that is off pulls nothing, so its silence is no error.
-async fn await_stop(ctx: &Context, app: &Application, is_stopped: impl Fn(&Application) -> bool) {
+pub(super) async fn await_stop(ctx: &Context, app: &Application, is_stopped: impl Fn(&Application) -> bool) {
     let options = InstallOptions {
         timeout: WITHDRAWAL_TIMEOUT,
         ..InstallOptions::default()

@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 
 use anyhow::{Context as _, ensure};
 use serde_json::{Value, json};
-use skep_api::{Application, ApplicationObject, ApplicationRelease, ApplicationSpec, FromValue, Kind, Time};
+use skep_api::{
+    Application, ApplicationObject, ApplicationRelease, ApplicationSpec, FromValue, Kind, ObjectKey, Time,
+};
 use skep_client::{
     Context, ResourceId, errors, live, reads,
     writes::{create, delete_if_present, deletion, write_options},
@@ -29,6 +31,10 @@ pub(crate) struct Record<'a> {
     pub(super) app: Application,
     /// The other applications that the user can see.
     pub(crate) others: Vec<Application>,
+    /// The applications whose pruning or removal has led to this one.
+    pub(super) ancestors: Vec<ObjectKey>,
+    /// True if a person removes it or an ancestor: the command's flags then count, and not the settings of its children.
+    pub(super) is_removed_by_hand: bool,
     /// That of the release that has begun.
     number: i32,
     /// Hides its values of the site in the cause of its failure, which more users may read.
@@ -57,6 +63,8 @@ impl<'a> Record<'a> {
             origin: origin.clone(),
             app: Application::default(),
             others: Vec::new(),
+            ancestors: Vec::new(),
+            is_removed_by_hand: false,
             number: 0,
             redactor: Redactor::default(),
             is_kept: true,
@@ -125,7 +133,7 @@ impl<'a> Record<'a> {
             spec.position(object.identity())
                 .is_ok_and(|index| !spec.objects[index].dropped)
         };
-        self.others.iter().find(has)
+        self.others.iter().filter(|app| !app.is_dropped()).find(has)
     }
 
     /// Records the release as pending, unless it is the deployed one. `objects` name its images, and `charts` are its Helm releases
@@ -155,11 +163,7 @@ impl<'a> Record<'a> {
             method: self.origin.method,
             source: self.origin.source.clone(),
             time: Some(Time::from(jiff::Timestamp::now()).whole_secs()),
-            digest: content.digest(&Vec::from_iter(
-                charts
-                    .iter()
-                    .map(|(chart, fingerprint)| format!("{chart} {fingerprint}")),
-            )),
+            digest: content.digest(charts),
             parts: packed.parts(),
             has_site_values: content.has_site_values(),
             images: images(objects, content.image_names()),
@@ -232,6 +236,14 @@ impl<'a> Record<'a> {
     pub(super) async fn check_is_last(&mut self) -> anyhow::Result<()> {
         self.app = live::get_as(self.ctx, &self.id()).await?;
         self.check_was_last()
+    }
+
+    /// As [`Self::check_is_last`], if there is a record.
+    pub(crate) async fn check_is_current(&mut self) -> anyhow::Result<()> {
+        if self.exists() {
+            self.check_is_last().await?;
+        }
+        Ok(())
     }
 
     /// As [`Self::check_is_last`], by the application as it was last read.
@@ -346,7 +358,7 @@ impl<'a> Record<'a> {
 }
 
 /// The applications of all namespaces, or else those of one.
-async fn visible(ctx: &Context, namespace: &str) -> anyhow::Result<Vec<Application>> {
+pub(super) async fn visible(ctx: &Context, namespace: &str) -> anyhow::Result<Vec<Application>> {
     match errors::if_permitted(live::list_as(ctx, "", "").await)? {
         Some(all) => Ok(all),
         None => live::list_as(ctx, namespace, "").await,

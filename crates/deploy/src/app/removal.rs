@@ -1,14 +1,14 @@
-//! Removes an application: its source and account, its objects, and its record.
+//! Removes an application: its source and account, its children, its objects, and its record.
 
 use anyhow::bail;
 use serde_json::json;
-use skep_api::{Application, Kind, ReleaseMethod};
+use skep_api::{Application, Kind, ReleaseMethod, Resource};
 use skep_client::{
     Context, ResourceId, errors, live, reads,
     writes::{delete_if_present, deletion},
 };
 
-use super::{Origin, Pruning, Record, account_name, binding_name, preview_pruning, prune, pulled};
+use super::{Origin, Pruning, Record, account_name, binding_name, entry, preview_pruning, prune, pulled};
 use crate::stack::{self, RemoveOptions};
 
 /// Deletes the application's objects as if a release had dropped them all, and then its record.
@@ -35,6 +35,7 @@ pub async fn remove(ctx: &Context, app: &Application, pruning: Pruning) -> anyho
     }
     let origin = Origin::next_of(app, method, String::new());
     let mut record = Record::find(ctx, &meta.namespace, &origin, (&[], &[]), true).await?;
+    record.is_removed_by_hand = true;
     if method != ReleaseMethod::Stack {
         prune(&mut record, (&[], &[]), pruning, |line| {
             ctx.print(&format!("{line}\n"))
@@ -46,6 +47,10 @@ pub async fn remove(ctx: &Context, app: &Application, pruning: Pruning) -> anyho
         reads::find(ctx, &record.id()).await?.is_some(),
     ) {
         bail!("{} stays, as its Helm release {chart} does", meta.name);
+    }
+    // Its children may have used the account.
+    if app.children().next().is_some() {
+        delete_account(ctx, app).await?;
     }
     delete_if_present(ctx, deletion(&record.id())).await?;
     if method != ReleaseMethod::Stack && record.app.spec.objects.iter().any(|object| object.dropped) {
@@ -67,7 +72,21 @@ pub async fn removal_text(ctx: &Context, app: &Application, pruning: Pruning) ->
 async fn removable<'a>(ctx: &'a Context, app: &Application, pruning: Pruning) -> anyhow::Result<Record<'a>> {
     let meta = &app.metadata;
     let origin = Origin::next_of(app, ReleaseMethod::default(), String::new());
-    let record = Record::find(ctx, &meta.namespace, &origin, (&[], &[]), true).await?;
+    let mut record = Record::find(ctx, &meta.namespace, &origin, (&[], &[]), true).await?;
+    record.is_removed_by_hand = true;
+    if let Some(parent) = record.sharer(&entry(&record.id()))
+        && parent
+            .spec
+            .source
+            .as_ref()
+            .is_some_and(|source| source.mend_drift && !source.suspend)
+    {
+        bail!(
+            "nothing was removed, as the application {} would create {} again: remove it from that source",
+            parent.key(),
+            meta.name
+        );
+    }
     match super::prune::kept_chart(&record, pruning).await? {
         Some(why) => bail!(
             "nothing was removed, as {why}; `skep delete applications.skep.io {} -n {}` only forgets the application",
@@ -75,6 +94,83 @@ async fn removable<'a>(ctx: &'a Context, app: &Application, pruning: Pruning) ->
             meta.namespace
         ),
         None => Ok(record),
+    }
+}
+
+/// The pruning of a parent comes back here for each child, so these futures are boxed.
+impl Record<'_> {
+    /// Removes a child with its objects, or returns why it stays.
+    pub(super) async fn remove_child(
+        &self,
+        child: &Application,
+        pruning: Pruning,
+        print_line: &dyn Fn(&str) -> anyhow::Result<()>,
+    ) -> anyhow::Result<Option<String>> {
+        let ctx = self.ctx;
+        if let Some(why) = self.obstacle_to_removing(child, pruning).await? {
+            return Ok(Some(why));
+        }
+        if !self.set_dropped(child, true).await? {
+            return Ok(Some("you may not change it".to_owned()));
+        }
+        let is_stopped =
+            |child: &Application| child.spec.source.is_none() || child.sync_reason() == "Suspended";
+        pulled::await_stop(ctx, child, is_stopped).await;
+        let pruning = self.pruning_of(child, pruning);
+        let mut record = self.of_child(child).await?;
+        let is_taken_over = record
+            .app
+            .spec
+            .objects
+            .iter()
+            .any(|object| record.sharer(object).is_some());
+        if record.origin.method == ReleaseMethod::Stack && !is_taken_over && !pruning.is_off {
+            let options = RemoveOptions {
+                volumes: pruning.delete_claims,
+                may_be_absent: true,
+                ..RemoveOptions::default()
+            };
+            Box::pin(stack::remove(ctx, &child.metadata.namespace, options)).await?;
+        } else {
+            Box::pin(prune(&mut record, (&[], &[]), pruning, print_line)).await?;
+        }
+        delete_if_present(ctx, deletion(&record.id()))
+            .await
+            .map(|()| None)
+    }
+
+    pub(super) async fn obstacle_to_removing(
+        &self,
+        child: &Application,
+        pruning: Pruning,
+    ) -> anyhow::Result<Option<String>> {
+        let pruning = self.pruning_of(child, pruning);
+        if pruning.is_off {
+            return Ok(None);
+        }
+        Box::pin(super::prune::kept_chart(&self.of_child(child).await?, pruning)).await
+    }
+
+    pub(super) async fn preview_removing(
+        &self,
+        child: &Application,
+        pruning: Pruning,
+    ) -> anyhow::Result<String> {
+        let record = self.of_child(child).await?;
+        let preview = preview_pruning(&record, (&[], &[]), self.pruning_of(child, pruning));
+        Ok(Box::pin(preview).await?.text)
+    }
+
+    /// A release deletes only as much as both the parent and the child allow.
+    fn pruning_of(&self, child: &Application, own: Pruning) -> Pruning {
+        match child.spec.source.as_ref().filter(|_| !self.is_removed_by_hand) {
+            None => own,
+            Some(source) => Pruning {
+                is_off: source.keep_dropped,
+                delete_claims: own.delete_claims && source.delete_claims,
+                delete_definitions: own.delete_definitions && source.delete_definitions,
+            },
+        }
     }
 }
 

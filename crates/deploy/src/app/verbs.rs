@@ -1,4 +1,4 @@
-//! Operations on an installed application: sync, rollback and comparison.
+//! Operations on an installed application: applying its stored releases, and reading their objects.
 
 use anyhow::Context as _;
 use skep_api::{Application, ApplicationRelease, Kind, ReleaseMethod, ReleasePhase, duration};
@@ -42,19 +42,27 @@ pub async fn get(ctx: &Context, name: &str) -> anyhow::Result<Application> {
     live::typed(reads::find(ctx, &id).await?.with_context(missing)?)
 }
 
-/// Applies the last release again: that finishes an interrupted one, and undoes changes by hand.
+/// Installs the content of the deployed release with other values of the site, which `set_values` puts into it.
 ///
 /// # Errors
-/// If the release cannot be applied, or does not become ready.
-pub async fn sync(ctx: &Context, app: &Application, options: &InstallOptions) -> anyhow::Result<()> {
-    let release = release_of(app, None)?;
-    apply(ctx, app, (release, release.source.clone()), options).await
+/// If there is no such release, or the new one fails.
+pub async fn change_values(
+    ctx: &Context,
+    app: &Application,
+    set_values: impl FnOnce(&mut Content) -> anyhow::Result<()>,
+    options: &InstallOptions,
+) -> anyhow::Result<()> {
+    let release = app.spec.deployed().context("no release is deployed")?;
+    let mut content = store::read(ctx, app, release).await?;
+    set_values(&mut content)?;
+    let origin = Origin::next_of(app, release.method, release.rollback_source());
+    release::install(ctx, Request::stored(origin, content), options).await
 }
 
 /// Applies an earlier release as a new one; by default the last one that was deployed before the present one.
 ///
 /// # Errors
-/// As [`sync`], and if there is no such release.
+/// As [`super::sync`], and if there is no such release.
 pub async fn roll_back(
     ctx: &Context,
     app: &Application,
@@ -99,6 +107,7 @@ pub(crate) async fn recover(
     // The objects that the failed release has added hold no data that anybody has agreed to delete.
     let options = InstallOptions {
         wait: true,
+        is_pull: options.is_pull,
         timeout: options.timeout,
         quiet: options.quiet,
         pruning: Pruning {
@@ -119,7 +128,7 @@ pub(crate) async fn recover(
 ///
 /// # Errors
 /// If there is no such release, or its content is lost.
-pub async fn documents(
+pub(super) async fn documents(
     ctx: &Context,
     app: &Application,
     number: Option<i32>,
@@ -228,7 +237,7 @@ fn helm_release(app: &Application) -> Option<&str> {
     Some(app.spec.charts.first()?.split_once('/')?.1)
 }
 
-async fn apply(
+pub(super) async fn apply(
     ctx: &Context,
     app: &Application,
     (release, source): (&ApplicationRelease, String),

@@ -132,6 +132,16 @@ impl Helm {
 }
 
 impl HelmError {
+    /// True if a hook has failed or timed out; false if the cluster has refused to create it.
+    pub(crate) fn is_failed_hook(&self) -> bool {
+        let signs = [
+            "failed pre-install",
+            "failed post-install",
+            "-upgrade hooks failed",
+        ];
+        signs.iter().any(|sign| self.0.contains(sign)) && !self.0.contains("warning: Hook ")
+    }
+
     /// True if an object of the chart exists, and is not marked as the release's.
     pub(crate) fn is_of_ownership(&self) -> bool {
         self.0.contains("invalid ownership metadata")

@@ -20,8 +20,8 @@ use crate::{
     apply::apply_strictly,
     bundle::{self, SiteOptions},
     marks, plan,
-    release::{self, InstallOptions, Session, is_transient},
-    rollout,
+    release::{self, InstallOptions, Request, Session, is_transient},
+    rollout, sync_order,
 };
 
 /// For recording the end of a release, after the time for its workloads.
@@ -51,6 +51,10 @@ struct Manifests<'a> {
     record: Record<'a>,
     content: Content,
     documents: Vec<Document>,
+    /// The entries of the documents, and of the manifests whose kinds an earlier wave defines.
+    wanted: Vec<ApplicationObject>,
+    /// True if it has waves or hooks, or has or drops Applications.
+    is_ordered: bool,
 }
 
 impl Release {
@@ -60,9 +64,11 @@ impl Release {
             Self::Bundle(bundle, app) => bundle::compare(ctx, bundle, &site(app.as_ref())).await,
             Self::Manifests(origin, files) => {
                 let Manifests {
-                    record, documents, ..
+                    record,
+                    documents,
+                    wanted,
+                    ..
                 } = Manifests::open(ctx, origin, files, false).await?;
-                let wanted = Vec::from_iter(documents.iter().map(|document| entry(&document.id)));
                 let dropped = app::preview_pruning(&record, (&wanted, &[]), app::Pruning::default()).await?;
                 Ok((documents, dropped.deletions))
             }
@@ -85,6 +91,12 @@ impl Release {
         let mut manifests = timeout_at(deadline, opening)
             .await
             .map_err(|_| silent(options))??;
+        if manifests.is_ordered {
+            let request = Request::new(origin.clone(), manifests.content);
+            return Box::pin(release::install(ctx, request, options))
+                .await
+                .map(|()| "installed".to_owned());
+        }
         let outcome = manifests.apply(ctx, options, deadline).await;
         if !outcome.as_ref().is_err_and(is_transient) {
             let ending = manifests.record.end(outcome.as_ref().err());
@@ -130,11 +142,28 @@ impl<'a> Manifests<'a> {
         files
             .iter_mut()
             .for_each(|(_, manifests)| marks::retain_released(ctx, manifests));
+        let is_ordered = files
+            .iter()
+            .flat_map(|(_, manifests)| manifests)
+            .any(sync_order::is_ordered);
+        let mut late = Vec::new();
+        for (_, manifests) in files.iter_mut().filter(|_| is_ordered) {
+            late.extend(manifests.extract_if(.., |manifest| sync_order::skips_dry_run(manifest)));
+        }
         let (documents, errors) = documents::resolve(ctx, files).await;
         errors.iter().for_each(|error| ctx.note(errors::describe(error)));
         ensure!(errors.is_empty(), "not all manifests fit this cluster");
-        check_skipped(&record, &documents, skipped)?;
+        let mut wanted = release::entries(&late, ctx.namespace());
+        wanted.extend(documents.iter().map(|document| entry(&document.id)));
+        check_skipped(&record, &wanted, skipped)?;
+        let app = record.app();
+        let has_children = wanted
+            .iter()
+            .chain(&app.spec.objects)
+            .any(|object| app.is_child(object));
         Ok(Self {
+            is_ordered: is_ordered || has_children,
+            wanted,
             record,
             content,
             documents,
@@ -151,8 +180,9 @@ impl<'a> Manifests<'a> {
             record,
             content,
             documents,
+            ..
         } = self;
-        let wanted = Vec::from_iter(documents.iter().map(|document| entry(&document.id)));
+        let wanted = self.wanted.clone();
         let (namespaces, others) = documents
             .split_at(documents.partition_point(|document| document.id.kind <= skep_api::Kind::Namespace));
         let print_line = |line: &str| {
@@ -208,7 +238,8 @@ impl<'a> Manifests<'a> {
             ending,
         )
         .await
-        .map_err(|_| silent(options))??;
+        .map_err(|_| silent(options))??
+        .deleted;
         let pruned = if deleted > 0 {
             format!(", {deleted} deleted")
         } else {
@@ -222,9 +253,12 @@ impl<'a> Manifests<'a> {
 }
 
 /// An object whose file has moved out of sight is not dropped.
-fn check_skipped(record: &Record<'_>, documents: &[Document], skipped: &[PathBuf]) -> anyhow::Result<()> {
+fn check_skipped(
+    record: &Record<'_>,
+    wanted: &[ApplicationObject],
+    skipped: &[PathBuf],
+) -> anyhow::Result<()> {
     let app = record.app();
-    let wanted = Vec::from_iter(documents.iter().map(|document| entry(&document.id)));
     let listed = BTreeSet::from_iter(app.spec.objects.iter().map(ApplicationObject::identity));
     let dropped = &listed - &wanted.iter().map(ApplicationObject::identity).collect();
     for path in skipped.iter().filter(|_| !dropped.is_empty()) {

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use anyhow::bail;
 use serde_json::Value;
 use skep_api::{Application, ApplicationObject, Kind};
-use skep_client::ResourceId;
+use skep_client::{ResourceId, live};
 
 use super::Installation;
-use crate::app;
+use crate::{app, sync_order::is_of};
 
 /// Renders other applications from the revision that is being installed. Each pulls at its own time, so their records may be behind.
 pub trait Siblings {
@@ -23,7 +23,18 @@ impl Installation<'_> {
         let identities = BTreeSet::from_iter(wanted.iter().map(ApplicationObject::identity));
         let is_wanted = |object: &ApplicationObject| identities.contains(&object.identity());
         let drops_any = !self.record.app().spec.objects.iter().all(is_wanted);
-        for other in &mut self.record.others {
+        // Their paths may be gone at this revision.
+        let mut outdated = self.record.dropped_children(wanted);
+        // The pruning waits until these children have pulled.
+        let own = self.announced(&self.all, self.session.ctx.namespace());
+        outdated.extend(own.iter().map(|child| child.metadata.key()));
+        for index in 0.. {
+            let Some(other) = self.record.others.get_mut(index) else {
+                break;
+            };
+            if other.is_dropped() || outdated.contains(&other.metadata.key()) {
+                continue;
+            }
             if !drops_any && !other.spec.objects.iter().any(is_wanted) {
                 continue;
             }
@@ -46,6 +57,10 @@ impl Installation<'_> {
                     next.sort_by(|a, b| a.identity().cmp(&b.identity()));
                     next.dedup_by(|a, b| a.identity() == b.identity());
                     other.spec.objects = next;
+                    // An object may move to an application that its parent has yet to create.
+                    let namespace = other.metadata.namespace.clone();
+                    let announced = self.announced(&manifests, &namespace);
+                    self.record.others.extend(announced);
                 }
                 // Any dropped object may have moved there.
                 Some(Err(_)) if other.spec.deployed().is_some() => {
@@ -60,6 +75,38 @@ impl Installation<'_> {
                 Some(Err(_)) | None => {}
             }
         }
+    }
+
+    /// The other applications among the manifests that are new, or get another path or repository; without any record.
+    fn announced(&self, manifests: &[Value], namespace: &str) -> Vec<Application> {
+        let place = |app: &Application| {
+            let source = app.spec.source.as_ref();
+            (
+                app.metadata.key(),
+                source.map(|source| (source.path.clone(), source.git.clone(), source.oci.clone())),
+            )
+        };
+        let mut announced = Vec::new();
+        for manifest in manifests.iter().filter(|one| is_of(one, Kind::Application)) {
+            let Ok(stated) = live::typed::<Application>(manifest.clone()) else {
+                continue;
+            };
+            let mut app = Application {
+                metadata: stated.metadata,
+                ..Application::default()
+            };
+            app.spec.source = stated.spec.source;
+            if app.metadata.namespace.is_empty() {
+                namespace.clone_into(&mut app.metadata.namespace);
+            }
+            let is_it =
+                |other: &Application| other.metadata.name == app.metadata.name && place(other) == place(&app);
+            if app.metadata.key() != self.record.app().metadata.key() && !self.record.others.iter().any(is_it)
+            {
+                announced.push(app);
+            }
+        }
+        announced
     }
 
     /// Applications commonly share namespaces and definitions. Any other shared object is whatever the last one has applied.

@@ -7,25 +7,28 @@ mod delays;
 mod documents;
 mod handover;
 mod helm_record;
+mod hooks;
 mod namespaces;
 mod objects;
+mod readiness;
 mod session;
 mod snapshot;
 mod values;
+mod waves;
 
 use std::time::Duration;
 
 use serde_json::Value;
-use skep_api::ApplicationObject;
+use skep_api::{ApplicationObject, ObjectKey};
 use skep_client::{Context, documents::Document};
 use skep_deploy_bundle::Bundle;
 
-use self::{charts::ChartRelease, objects::Objects};
-pub use self::{handover::Siblings, session::is_transient};
-pub(crate) use self::{handover::entries, session::Session, values::SiteValues};
+use self::{charts::ChartRelease, objects::Objects, waves::is_unfinished};
+pub use self::{handover::Siblings, hooks::is_permanent, session::is_transient, waves::WaveNotReady};
+pub(crate) use self::{handover::entries, hooks::Permanent, session::Session, values::SiteValues};
 use crate::{
     app::{self, Content, Origin, Pruning, Record, entry},
-    marks,
+    marks, sync_order,
 };
 
 /// How a release is installed.
@@ -39,8 +42,10 @@ pub struct InstallOptions {
     pub timeout: Duration,
     /// The pruning of the objects that the release drops.
     pub pruning: Pruning,
-    /// Without `wait`: leaves the pruning to [`app::finish_pruning`], instead of pruning at once.
-    pub postpones_pruning: bool,
+    /// True if a server comes back to the release: it resumes a wave that is not ready, and calls [`app::finish_pruning`].
+    pub is_pull: bool,
+    /// Applies nothing if the content is that of the deployed release, and refuses that of a rejected one.
+    pub skips_unchanged: bool,
     /// Goes back to the deployed release if this one fails.
     pub roll_back: bool,
     /// Reports only progress and warnings.
@@ -92,6 +97,10 @@ pub(crate) struct Installation<'a> {
     pruning: Pruning,
     is_exclusive: bool,
     is_stored: bool,
+    /// True for a new release with waves or hooks.
+    is_ordered: bool,
+    /// The applications that the release drops, with their descendants.
+    dropped_children: Vec<ObjectKey>,
 }
 
 impl Request<'_> {
@@ -185,10 +194,18 @@ impl<'a> Installation<'a> {
             request.reuse == Reuse::None && !known.contains(patch)
         })?;
         marks::retain_released(ctx, &mut manifests);
+        content.forbids_additions |= session.options.is_pull && request.reuse == Reuse::None;
+        let digest = content.digest(&fingerprints(&charts));
+        if session.options.skips_unchanged {
+            record.check_is_not_rejected(&digest).map_err(Permanent)?;
+        }
+        let is_new = request.reuse != Reuse::Repeat && !record.is_deployed(&digest);
         Ok(Self {
             session,
             record,
-            objects: Objects::new(manifests, &charts, request.reuse),
+            is_ordered: is_new && manifests.iter().any(sync_order::is_ordered),
+            dropped_children: Vec::new(),
+            objects: Objects::new(manifests, &charts, request.reuse, is_new),
             content,
             charts,
             all: Vec::new(),
@@ -221,6 +238,10 @@ impl<'a> Installation<'a> {
             text += &changes.unwrap_or_else(|| format!("= {} is unchanged\n", chart.title()));
         }
         self.anticipate_siblings(&wanted);
+        if !self.pruning.is_off {
+            self.dropped_children = self.record.dropped_children(&wanted);
+            self.record.assume_dropped(&self.dropped_children);
+        }
         self.check_sharing(&wanted)?;
         let dropped = session.retry(async || self.dropped(&wanted).await).await?.text;
         if !dropped.is_empty() {
@@ -238,8 +259,21 @@ impl<'a> Installation<'a> {
 
     pub(crate) async fn plan_objects(&mut self) -> anyhow::Result<()> {
         let session = self.session;
-        let objects = &mut self.objects;
-        session.retry(async || objects.plan(session).await).await
+        if self.is_skipped() {
+            return session
+                .retry(async || self.objects.resolve(session.ctx).await)
+                .await;
+        }
+        session.retry(async || self.objects.plan(session).await).await
+    }
+
+    fn is_skipped(&self) -> bool {
+        self.session.options.skips_unchanged && !self.objects.is_new
+    }
+
+    /// As `NAMESPACE/NAME`.
+    fn chart_names(&self) -> Vec<String> {
+        self.charts.iter().map(ChartRelease::name).collect()
     }
 
     /// The manifests and the objects of the charts, once they are planned.
@@ -293,11 +327,7 @@ impl<'a> Installation<'a> {
     pub(crate) async fn execute(mut self) -> anyhow::Result<()> {
         let session = self.session;
         let objects = &self.objects;
-        let charts = Vec::from_iter(
-            self.charts
-                .iter()
-                .map(|chart| (chart.name(), chart.fingerprint())),
-        );
+        let charts = fingerprints(&self.charts);
         objects.apply_namespaces(session, &self.charts).await?;
         let record = &mut self.record;
         let content = &self.content;
@@ -305,16 +335,19 @@ impl<'a> Installation<'a> {
         session
             .retry(async || record.begin(content, all, &charts).await)
             .await?;
-        let outcome = self.apply().await;
+        let outcome = if self.is_skipped() {
+            Box::pin(self.conclude_unchanged()).await
+        } else {
+            self.apply().await
+        };
         let record = &mut self.record;
-        // Without a connection, the release stays pending.
-        if !outcome.as_ref().is_err_and(is_transient) {
+        if !outcome.as_ref().is_err_and(is_unfinished) {
             session
                 .retry(async || record.end(outcome.as_ref().err()).await)
                 .await?;
         }
         match outcome {
-            Err(failure) if session.options.roll_back && !is_transient(&failure) => {
+            Err(failure) if session.options.roll_back && !is_unfinished(&failure) => {
                 Err(app::recover(record, failure, session.options).await)
             }
             Err(failure) => Err(failure),
@@ -330,54 +363,15 @@ impl<'a> Installation<'a> {
         }
     }
 
-    async fn apply(&mut self) -> anyhow::Result<()> {
-        let session = self.session;
-        let names = Vec::from_iter(self.charts.iter().map(ChartRelease::name));
-        let record = &mut self.record;
-        let objects = &self.objects;
-        let mut wanted = objects.entries();
-        // Helm deletes an object that moves from a chart into the manifests.
-        let spec = &record.app().spec;
-        let leaves_chart = |object: &ApplicationObject| {
-            spec.position(object.identity())
-                .is_ok_and(|at| !spec.objects[at].chart.is_empty())
-        };
-        let is_moving = wanted.iter().any(leaves_chart);
-        session.retry(async || record.claim(&wanted).await).await?;
-        let stop = async || {
-            let acceptance = std::future::ready(objects.check());
-            app::stop_predecessors(
-                record,
-                (&self.planned, &names),
-                &self.all,
-                acceptance,
-                self.pruning,
-                |line| session.print_line(line),
-            )
-            .await
-        };
-        session.retry(stop).await?;
-        objects.apply(session).await?;
-        for (index, chart) in self.charts.iter().enumerate() {
-            session.retry(async || chart.deploy(session).await).await?;
-            if self.is_stored {
-                let heal = async || {
-                    app::heal_chart(session.ctx, &chart.name(), chart.documents(session).await?).await
-                };
-                session.print_line(session.retry(heal).await?.trim_end())?;
-            }
-            let deferred = objects.deferred_after(session, index).await?;
-            let mut listed = session.retry(async || chart.entries(session).await).await?;
-            listed.extend(deferred.iter().map(|document| entry(&document.id)));
-            session.retry(async || record.claim(&listed).await).await?;
-            Objects::apply_deferred(session, deferred).await?;
-            wanted.extend(listed);
-        }
-        self.conclude((&wanted, &names), is_moving).await
-    }
-
     async fn dropped(&self, wanted: &[ApplicationObject]) -> anyhow::Result<app::Preview> {
-        let names = Vec::from_iter(self.charts.iter().map(ChartRelease::name));
-        app::preview_pruning(&self.record, (wanted, &names), self.pruning).await
+        app::preview_pruning(&self.record, (wanted, &self.chart_names()), self.pruning).await
     }
+}
+
+/// The name and the fingerprint of each chart.
+fn fingerprints(charts: &[ChartRelease]) -> Vec<(String, String)> {
+    charts
+        .iter()
+        .map(|chart| (chart.name(), chart.fingerprint()))
+        .collect()
 }

@@ -1,12 +1,12 @@
-//! Plans and applies a release's plain manifests, and waits for their workloads.
+//! Plans and applies a release's plain manifests.
 
 use std::collections::BTreeSet;
 
-use anyhow::{Context as _, bail};
+use anyhow::bail;
 use serde_json::{Value, json};
-use skep_api::{ApplicationObject, ConditionStatus, Job, Kind};
+use skep_api::{ApplicationObject, Kind};
 use skep_client::{
-    Context, Header, ResourceId, documents::Document, errors, format::object_name, live, reads,
+    Context, Header, ResourceId, documents::Document, errors, format::object_name, reads,
     writes::write_options,
 };
 use skep_proto::{PlanResponse, Validation};
@@ -14,16 +14,17 @@ use skep_proto::{PlanResponse, Validation};
 use super::{
     Reuse,
     charts::ChartRelease,
-    delays,
     documents::typed,
     handover,
     namespaces::mark_for_chart,
+    readiness,
     session::{Session, is_transient, lacks_namespace},
 };
 use crate::{
     app::entry,
     apply::{apply_strictly, with_word},
-    marks, plan, recreate, rollout,
+    marks, plan, recreate,
+    sync_order::{self, Hook, Phase, Wave},
 };
 
 pub(super) struct Objects {
@@ -31,23 +32,35 @@ pub(super) struct Objects {
     immediate: Vec<Value>,
     /// Objects of kinds that the release's charts define: each is applied after the chart with this index.
     deferred: Deferred,
+    /// Objects whose kinds an earlier wave may define. They are resolved when their wave begins, and are not in `plan`.
+    late: Vec<Value>,
     reuse: Reuse,
+    /// False for the deployed release, whose hooks have run.
+    pub is_new: bool,
     /// The immediate manifests that are applied, after the namespaces that they need and do not declare.
     documents: Vec<Document>,
     /// The immediate manifests, applied or not.
-    declared: Vec<ResourceId>,
+    declared: Vec<Document>,
     /// Jobs cannot be changed, so a changed or failed one is deleted and runs again. They are not in `plan`.
     replaced: Vec<ResourceId>,
     plan: PlanResponse,
 }
 
 impl Objects {
-    pub(super) fn new(manifests: Vec<Value>, charts: &[ChartRelease], reuse: Reuse) -> Self {
-        let (immediate, deferred) = partition(manifests, charts);
+    pub(super) fn new(manifests: Vec<Value>, charts: &[ChartRelease], reuse: Reuse, is_new: bool) -> Self {
+        let first = manifests.iter().map(Wave::first_of).min();
+        let (mut immediate, mut deferred) = partition(manifests, charts);
+        let is_late =
+            |object: &mut Value| sync_order::skips_dry_run(object) && Some(Wave::first_of(object)) > first;
+        let mut late = Vec::from_iter(immediate.extract_if(.., is_late));
+        let after_charts = deferred.extract_if(.., |(_, object)| Wave::first_of(object) > Wave::DEFAULT);
+        late.extend(after_charts.map(|(_, object)| object));
         Self {
             immediate,
             deferred,
+            late,
             reuse,
+            is_new,
             documents: Vec::new(),
             declared: Vec::new(),
             replaced: Vec::new(),
@@ -59,14 +72,17 @@ impl Objects {
         let mut documents = Vec::new();
         let mut replaced = Vec::new();
         let mut objects = Vec::new();
-        let declared = typed(ctx, self.immediate.clone()).await?;
-        self.declared = declared.iter().map(|document| document.id.clone()).collect();
+        self.resolve(ctx).await?;
+        let mut declared = self.declared.clone();
+        declared.retain(|document| self.is_applied(&document.value));
         for document in with_namespaces(ctx, marks::updatable(ctx, declared).await?).await? {
-            let holds_data = matches!(
-                document.id.kind,
-                Kind::PersistentVolumeClaim | Kind::CustomResourceDefinition
-            );
-            if self.reuse != Reuse::None && holds_data && reads::find(ctx, &document.id).await?.is_some() {
+            let stays = match document.id.kind {
+                Kind::PersistentVolumeClaim | Kind::CustomResourceDefinition => self.reuse != Reuse::None,
+                // They are patched instead: applying a shared namespace would remove the labels of other applications.
+                Kind::Namespace | Kind::PersistentVolume => self.reuse == Reuse::Repeat,
+                _ => false,
+            };
+            if stays && reads::find(ctx, &document.id).await?.is_some() {
                 continue;
             }
             let expires =
@@ -74,7 +90,14 @@ impl Objects {
             if self.reuse == Reuse::Repeat && expires && reads::find(ctx, &document.id).await?.is_none() {
                 continue;
             }
-            if needs_replacement(ctx, &document).await? {
+            if Wave::first_of(&document.value).phase == Phase::SyncFail {
+                documents.push(document);
+                continue;
+            }
+            let is_recreated = Hook::of(&document.value).is_some_and(|hook| hook.runs && hook.is_recreated);
+            if is_recreated && reads::find(ctx, &document.id).await?.is_some()
+                || needs_replacement(ctx, &document).await?
+            {
                 replaced.push(document.id.clone());
             } else {
                 objects.push(document.value.clone());
@@ -88,35 +111,72 @@ impl Objects {
         Ok(())
     }
 
-    pub(super) fn manifests(&self) -> Vec<Value> {
-        let deferred = self.deferred.iter().map(|(_, object)| object);
-        self.immediate.iter().chain(deferred).cloned().collect()
+    /// The part of the plan that finds the kinds of the immediate manifests.
+    pub(super) async fn resolve(&mut self, ctx: &Context) -> anyhow::Result<()> {
+        self.declared = typed(ctx, self.immediate.clone()).await?;
+        if let Some(Document { id, value, .. }) = self.declared.iter().find(|one| one.id.name.is_empty()) {
+            bail!(
+                "the {} with the generateName {} needs metadata.name, or the annotation {}",
+                id.kind,
+                value["metadata"]["generateName"],
+                sync_order::ARGO_HOOK
+            );
+        }
+        Ok(())
     }
 
-    /// The manifests with their kinds; the deferred ones only if the charts `are_installed`.
+    fn is_applied(&self, manifest: &Value) -> bool {
+        self.is_new || !sync_order::is_applied_once(manifest)
+    }
+
+    fn unresolved(&self) -> impl Iterator<Item = &Value> {
+        self.deferred.iter().map(|(_, object)| object).chain(&self.late)
+    }
+
+    pub(super) fn manifests(&self) -> Vec<Value> {
+        self.immediate.iter().chain(self.unresolved()).cloned().collect()
+    }
+
+    /// The manifests with their kinds, without temporary hooks; the deferred and late ones only if their kinds `are_installed`.
     pub(super) async fn documents(
         &self,
         ctx: &Context,
         are_installed: bool,
     ) -> anyhow::Result<Vec<Document>> {
-        typed(
-            ctx,
-            if are_installed {
-                self.manifests()
-            } else {
-                self.immediate.clone()
-            },
-        )
-        .await
+        let all = self
+            .immediate
+            .iter()
+            .chain(self.unresolved().filter(|_| are_installed));
+        let lasting = all.filter(|manifest| !sync_order::is_temporary(manifest));
+        typed(ctx, lasting.cloned().collect()).await
     }
 
     /// The entries of the immediate manifests, once they are planned.
     pub(super) fn entries(&self) -> Vec<ApplicationObject> {
-        self.declared.iter().map(entry).collect()
+        let is_listed = |document: &&Document| self.is_new || !sync_order::is_temporary(&document.value);
+        self.declared.iter().filter(is_listed).map(entry_of).collect()
     }
 
     pub(super) fn deferred_entries(&self, namespace: &str) -> Vec<ApplicationObject> {
-        handover::entries(self.deferred.iter().map(|(_, object)| object), namespace)
+        handover::entries(self.unresolved(), namespace)
+    }
+
+    /// In order; always with the default wave.
+    pub(super) fn waves(&self) -> BTreeSet<Wave> {
+        let manifests = self.immediate.iter().chain(&self.late);
+        manifests.flat_map(Wave::all_of).chain([Wave::DEFAULT]).collect()
+    }
+
+    /// The planned documents of a wave, without the namespaces.
+    pub(super) fn planned_in(&self, wave: Wave) -> Vec<Document> {
+        let is_due = |document: &&Document| !is_namespace(document) && wave.has(&document.value);
+        self.documents.iter().filter(is_due).cloned().collect()
+    }
+
+    /// The documents of a wave that could not be planned.
+    pub(super) async fn late_in(&self, ctx: &Context, wave: Wave) -> anyhow::Result<Vec<Document>> {
+        let is_due = |manifest: &&Value| wave.has(manifest) && self.is_applied(manifest);
+        typed(ctx, self.late.iter().filter(is_due).cloned().collect()).await
     }
 
     pub(super) fn text(&self) -> String {
@@ -128,7 +188,18 @@ impl Objects {
             .deferred
             .iter()
             .map(|(_, object)| format!("~ {} is applied after its chart\n", object_name(object)));
-        let text: String = replaced
+        let ordered = self
+            .immediate
+            .iter()
+            .filter(|object| self.is_new && sync_order::is_ordered(object));
+        let ordered = ordered.chain(&self.late).flat_map(|object| {
+            let waves = Wave::all_of(object).into_iter();
+            waves.map(move |wave| (wave, object_name(object)))
+        });
+        let order = BTreeSet::from_iter(ordered).into_iter();
+        let text: String = order
+            .map(|(wave, name)| format!("{wave}: {name}\n"))
+            .chain(replaced)
             .chain(deferred)
             .chain([plan::effects(&self.plan)])
             .collect();
@@ -172,10 +243,11 @@ impl Objects {
         apply_all(session, &namespaces).await
     }
 
-    /// All but the namespaces.
-    pub(super) async fn apply(&self, session: &Session<'_>) -> anyhow::Result<()> {
-        let others = self.documents.iter().filter(|document| !is_namespace(document));
-        apply_all(session, &Vec::from_iter(others.cloned())).await
+    /// The planned documents, without namespaces and hooks.
+    pub(super) fn ordinary(&self) -> Vec<Document> {
+        let is_ordinary =
+            |document: &&Document| !is_namespace(document) && Hook::of(&document.value).is_none();
+        self.documents.iter().filter(is_ordinary).cloned().collect()
     }
 
     /// The objects that have waited for the chart with this index; later charts may depend on them.
@@ -197,37 +269,14 @@ impl Objects {
             .await?;
         apply_all(session, &with_namespaces(session.ctx, documents).await?).await
     }
+}
 
-    pub(super) async fn wait(&self, session: &Session<'_>) -> anyhow::Result<()> {
-        let is_workload = |id: &&ResourceId| {
-            matches!(
-                id.kind,
-                Kind::Deployment | Kind::StatefulSet | Kind::DaemonSet | Kind::Job
-            )
-        };
-        for id in self
-            .documents
-            .iter()
-            .map(|document| &document.id)
-            .filter(is_workload)
-        {
-            session.print_line(&format!("waiting for {id}"))?;
-            let ready = session.retry(async || match id.kind {
-                Kind::Job => {
-                    live::follow(session.ctx, id, async |job: Option<&Value>| job_outcome(job)).await
-                }
-                _ => rollout::until_complete(session.ctx, id).await,
-            });
-            let ready = tokio::select! {
-                ready = rollout::within(session.options.timeout, ready) => ready,
-                never = delays::report(session.ctx, &id.namespace) => match never {},
-            };
-            if ready.is_err() {
-                rollout::explain(session.ctx, id).await;
-            }
-            ready.with_context(|| format!("the release is applied, but {id} is not ready"))?;
-        }
-        Ok(())
+/// A hook that need not exist is listed as dropped, which keeps it out of the application's health.
+pub(super) fn entry_of(document: &Document) -> ApplicationObject {
+    let is_pod_hook = document.id.kind == Kind::Pod && Hook::of(&document.value).is_some();
+    ApplicationObject {
+        dropped: is_pod_hook || sync_order::is_temporary(&document.value),
+        ..entry(&document.id)
     }
 }
 
@@ -294,7 +343,7 @@ fn is_namespace(document: &&Document) -> bool {
 }
 
 /// An operator's webhook judges the custom objects that come with it, and answers only once its pods run.
-async fn apply_all(session: &Session<'_>, documents: &[Document]) -> anyhow::Result<()> {
+pub(super) async fn apply_all(session: &Session<'_>, documents: &[Document]) -> anyhow::Result<()> {
     let webhooks = [
         Kind::MutatingWebhookConfiguration,
         Kind::ValidatingWebhookConfiguration,
@@ -324,26 +373,8 @@ async fn needs_replacement(ctx: &Context, document: &Document) -> anyhow::Result
         return Ok(false);
     }
     match apply_strictly(ctx, document, true).await {
-        Ok(written) => Ok(outcome(&live::typed(written.object)?).is_err()),
+        Ok(written) => Ok(readiness::has_succeeded(&written.object).is_err()),
         Err(error) if is_transient(&error) => Err(error),
         Err(error) => Ok(recreate::is_needed(&error)),
     }
-}
-
-/// `None` while the job runs. One that is gone has outlived its `ttlSecondsAfterFinished`.
-fn job_outcome(job: Option<&Value>) -> anyhow::Result<Option<()>> {
-    let Some(job) = job else { return Ok(Some(())) };
-    outcome(&live::typed(job.clone())?)
-}
-
-fn outcome(job: &Job) -> anyhow::Result<Option<()>> {
-    let conditions = job.status.conditions.iter();
-    for condition in conditions.filter(|condition| condition.status == ConditionStatus::True) {
-        match condition.r#type.as_str() {
-            Job::COMPLETE | "Suspended" => return Ok(Some(())),
-            Job::FAILED => bail!("it has failed: {}", condition.message),
-            _ => {}
-        }
-    }
-    Ok(None)
 }

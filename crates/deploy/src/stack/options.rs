@@ -35,6 +35,8 @@ pub struct DeployOptions {
     pub wait: Option<Duration>,
     /// Goes back to the deployed release if this one fails.
     pub roll_back: bool,
+    /// Applies nothing if the content is that of the deployed release, and refuses that of a rejected one.
+    pub skips_unchanged: bool,
 }
 
 impl DeployOptions {

@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{
     app::{self, Content, Origin, Pruning, Record, entry},
-    release::{InstallOptions, is_transient},
+    release::{InstallOptions, Permanent, is_transient},
 };
 
 /// Creates or updates a stack that was converted for this survey, with these variables of the site. `upload` fills a claim that
@@ -130,12 +130,15 @@ impl Deploy<'_> {
             options.roll_back || content.has_site_values(),
         )
         .await?;
-        self.check_duplicates(record.app(), &wanted, &live).await?;
-        survey.announce(ctx, (&wanted, &converted.adopted), options)?;
-        self.check_placement(&wanted, &live).await?;
         let is_kept_service =
             |object: &ApplicationObject| object.dropped && WORKLOADS.iter().any(|kind| object.is_of(*kind));
         let has_orphans = record.app().spec.objects.iter().any(is_kept_service);
+        if !(has_orphans && options.prune) && self.is_skipped(&record, &content)? {
+            return Ok(());
+        }
+        self.check_duplicates(record.app(), &wanted, &live).await?;
+        survey.announce(ctx, (&wanted, &converted.adopted), options)?;
+        self.check_placement(&wanted, &live).await?;
         let entries = Vec::from_iter(recorded.iter().map(|item| entry(&item.id)));
         let outcome = async {
             let begin = async || {
@@ -180,6 +183,15 @@ impl Deploy<'_> {
             Err(failure) if options.roll_back => Err(app::recover(&record, failure, &back).await),
             outcome => outcome,
         }
+    }
+
+    fn is_skipped(&self, record: &Record<'_>, content: &Content) -> anyhow::Result<bool> {
+        if !self.options.skips_unchanged {
+            return Ok(false);
+        }
+        let digest = content.digest(&[]);
+        record.check_is_not_rejected(&digest).map_err(Permanent)?;
+        Ok(record.is_deployed(&digest))
     }
 
     /// The objects of the release, in the order of their creation.

@@ -53,7 +53,7 @@ pub(super) fn application(page: &mut Page, app: &Application, now: Time) {
 
 fn object(object: &ApplicationObject) -> String {
     if object.dropped {
-        format!("{object} (dropped, and kept)")
+        format!("{object} (dropped, and kept; or a hook)")
     } else {
         object.to_string()
     }

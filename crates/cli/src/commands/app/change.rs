@@ -102,7 +102,8 @@ impl ProgressArgs {
             wait: self.wait.is_on_or(true),
             timeout: self.wait.timeout.duration(),
             pruning: prune.pruning(),
-            postpones_pruning: false,
+            is_pull: false,
+            skips_unchanged: false,
             roll_back: false,
             quiet: self.quiet,
         }

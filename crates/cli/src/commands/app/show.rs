@@ -135,10 +135,10 @@ pub(super) async fn diff(args: &DiffArgs, ctx: &Context) -> ExitCode {
     let differs = async {
         let own = own_namespace(ctx, &args.name).await?;
         let ctx = own.as_ref().unwrap_or(ctx);
-        let (documents, mut text) =
-            app::documents(ctx, &app::get(ctx, &args.name).await?, args.release).await?;
-        for (document, drift) in app::drifted(ctx, documents).await? {
-            text += &drift_text(&document.id, drift)?;
+        let (differences, mut text) =
+            app::differences(ctx, &app::get(ctx, &args.name).await?, args.release).await?;
+        for (id, drift) in differences {
+            text += &drift_text(&id, drift)?;
         }
         output::write_styled(&text).map(|()| u8::from(!text.is_empty()))
     };

@@ -234,6 +234,7 @@ impl DeployArgs {
             ctx.warn("--timeout has no effect, as the command does not wait: add --wait");
         }
         DeployOptions {
+            skips_unchanged: false,
             prune: self.prune || self.remove_orphans,
             adopt: self.adopt,
             shares_paths: self.share_paths,

@@ -1,5 +1,6 @@
 //! Deletes the objects and Helm releases that an application has had, and its last release has not.
 
+mod children;
 mod obstacles;
 mod survey;
 
@@ -62,7 +63,10 @@ pub(crate) async fn preview_pruning(
     wanted: Wanted<'_>,
     pruning: Pruning,
 ) -> anyhow::Result<Preview> {
-    Ok(preview(&survey(record, wanted, pruning).await?))
+    let surveyed = survey(record, wanted, pruning).await?;
+    let mut preview = preview(&surveyed);
+    preview.text += &children::preview(record, &surveyed, pruning).await?;
+    Ok(preview)
 }
 
 fn preview(surveyed: &[Dropped]) -> Preview {
@@ -88,24 +92,31 @@ fn preview(surveyed: &[Dropped]) -> Preview {
     Preview { text, deletions }
 }
 
-/// The first of an application's Helm releases that pruning would keep, with the reason.
+/// The first Helm release of an application or its descendants that a removal would keep, with the reason.
 pub(super) async fn kept_chart(record: &Record<'_>, pruning: Pruning) -> anyhow::Result<Option<String>> {
-    for dropped in survey(record, (&[], &[]), pruning).await? {
-        if let (Target::Chart(chart), PruneAction::Keep(why)) = (dropped.target, dropped.action) {
+    let surveyed = survey(record, (&[], &[]), pruning).await?;
+    for dropped in &surveyed {
+        if let (Target::Chart(chart), PruneAction::Keep(why)) = (&dropped.target, &dropped.action) {
             return Ok(Some(format!("the Helm release {chart} stays: {why}")));
+        }
+    }
+    for child in children::to_remove(&surveyed)? {
+        if let Some(why) = record.obstacle_to_removing(&child, pruning).await? {
+            return Ok(Some(why));
         }
     }
     Ok(None)
 }
 
-/// Custom objects go first, while their operator still runs. `print_line` gets a line for each deletion and each object that is kept.
+/// Custom objects go first, while their operator still runs, and then the children. `print_line` gets a line for each deletion and each object that is kept.
 pub(crate) async fn prune(
     record: &mut Record<'_>,
     wanted: Wanted<'_>,
     pruning: Pruning,
     print_line: impl Fn(&str) -> anyhow::Result<()>,
 ) -> anyhow::Result<Pruned> {
-    prune_if(record, wanted, pruning, |_| true, print_line).await
+    let is_settled = record.exists() && record.are_children_settled(wanted.0).await?;
+    prune_if(record, wanted, pruning, &|_| is_settled, &print_line).await
 }
 
 /// As [`prune`], before the release with these `manifests` is healthy: deletes only what could stand in its way.
@@ -124,7 +135,7 @@ pub(crate) async fn prune_conflicting(
                 Target::Chart(_) => needs.is_contested_by(id, live) && !pruning.delete_claims,
             })
     };
-    prune_if(record, wanted, pruning, is_due, print_line).await
+    prune_if(record, wanted, pruning, &is_due, &print_line).await
 }
 
 /// Before the release with these `manifests` is applied: deletes the dropped workloads whose claims, paths or ports it takes over, and waits
@@ -180,8 +191,8 @@ async fn prune_if(
     record: &mut Record<'_>,
     wanted: Wanted<'_>,
     pruning: Pruning,
-    is_due: impl Fn(&Dropped) -> bool,
-    print_line: impl Fn(&str) -> anyhow::Result<()>,
+    is_due: &dyn Fn(&Dropped) -> bool,
+    print_line: &dyn Fn(&str) -> anyhow::Result<()>,
 ) -> anyhow::Result<Pruned> {
     let mut pruned = Pruned::default();
     if !record.exists() {
@@ -189,17 +200,21 @@ async fn prune_if(
     }
     record.check_is_last().await?;
     let mut dropped = survey(record, wanted, pruning).await?;
-    for one in dropped.iter_mut().filter(|one| one.action == PruneAction::Delete) {
-        if !is_due(one) {
-            one.action = PruneAction::Postpone;
-            pruned.is_pending = true;
-        } else if errors::if_permitted(one.delete(record.ctx).await)?.is_none() {
-            one.action = PruneAction::Keep("you may not delete it".to_owned());
-        } else {
-            pruned.deleted += 1;
-            print_line(&format!("{} deleted{}", one.title(), one.with_data()))?;
-        }
+    let children = children::to_remove(dropped.iter().filter(|one| is_due(one)))?;
+    if !children.is_empty() {
+        // A child may be their operator.
+        let custom = dropped.iter_mut().filter(|one| {
+            matches!((&one.target, &one.objects[..]), (Target::Object(_), [(id, _)]) if id.kind.is_custom())
+        });
+        delete_due(record.ctx, custom, is_due, print_line, &mut pruned).await?;
+        let kept = children::remove(record, &children, pruning, print_line).await?;
+        pruned.deleted += children.len() - kept.len();
+        // The namespaces and definitions of their objects may be unused now.
+        record.refresh_others().await?;
+        dropped = survey(record, wanted, pruning).await?;
+        children::keep(&mut dropped, &kept);
     }
+    delete_due(record.ctx, dropped.iter_mut(), is_due, print_line, &mut pruned).await?;
     for one in dropped.iter().filter(|_| !pruned.is_pending) {
         if let PruneAction::Keep(why) = &one.action {
             print_line(&format!("{} kept: {why}", one.title()))?;
@@ -209,6 +224,27 @@ async fn prune_if(
         update_list(record, &dropped).await?;
     }
     Ok(pruned)
+}
+
+async fn delete_due(
+    ctx: &Context,
+    dropped: impl Iterator<Item = &mut Dropped>,
+    is_due: &dyn Fn(&Dropped) -> bool,
+    print_line: &dyn Fn(&str) -> anyhow::Result<()>,
+    pruned: &mut Pruned,
+) -> anyhow::Result<()> {
+    for one in dropped.filter(|one| one.action == PruneAction::Delete) {
+        if !is_due(one) {
+            one.action = PruneAction::Postpone;
+            pruned.is_pending = true;
+        } else if errors::if_permitted(one.delete(ctx).await)?.is_none() {
+            one.action = PruneAction::Keep("you may not delete it".to_owned());
+        } else {
+            pruned.deleted += 1;
+            print_line(&format!("{} deleted{}", one.title(), one.with_data()))?;
+        }
+    }
+    Ok(())
 }
 
 async fn update_list(record: &mut Record<'_>, dropped: &[Dropped]) -> anyhow::Result<()> {

@@ -3,12 +3,12 @@
 use std::{cmp::Reverse, collections::BTreeSet};
 
 use serde_json::Value;
-use skep_api::{ApplicationObject, Kind, ReleaseMethod};
+use skep_api::{Application, ApplicationObject, Kind, ReleaseMethod};
 use skep_client::{ResourceId, discovery, errors::if_permitted, reads};
 
 use super::Pruning;
 use crate::{
-    app::Record,
+    app::{Record, account_name, binding_name},
     cascade::{Cascade, Losses},
     chart::{
         claims::{chart_object, holds_data, is_kept},
@@ -57,7 +57,9 @@ pub(super) async fn survey(
     let identities = BTreeSet::from_iter(objects.iter().map(ApplicationObject::identity));
     let old_charts = Vec::from_iter(spec.charts.iter().rev().filter(|chart| !charts.contains(chart)));
     let is_dropped = |object: &&ApplicationObject| {
-        !identities.contains(&object.identity()) && !old_charts.contains(&&object.chart)
+        // Helm would delete only the record of a child.
+        let goes_with_chart = old_charts.contains(&&object.chart) && !object.is_of(Kind::Application);
+        !identities.contains(&object.identity()) && !goes_with_chart
     };
     let old_objects = Vec::from_iter(spec.objects.iter().filter(is_dropped));
     if old_objects.is_empty() && old_charts.is_empty() {
@@ -128,6 +130,9 @@ impl Dropped {
             return Ok(dropped);
         };
         let id = ResourceId::new(*kind, &object.namespace, &object.name);
+        if id == record.id() || id.kind == Kind::Application && record.ancestors.contains(&object.key()) {
+            return Ok(dropped);
+        }
         let listed = wanted
             .iter()
             .chain(record.others.iter().flat_map(|app| &app.spec.objects));
@@ -141,6 +146,8 @@ impl Dropped {
                 );
                 dropped.action = if is_storage && record.origin.method == ReleaseMethod::Stack {
                     PruneAction::Keep("only `skep stack rm --volumes` deletes it".to_owned())
+                } else if !wanted.is_empty() && is_needed_for_pulls(&record.app, &id) {
+                    PruneAction::Keep("the application needs it to pull".to_owned())
                 } else {
                     PruneAction::Delete
                 };
@@ -159,7 +166,10 @@ impl Dropped {
     ) -> anyhow::Result<Self> {
         let (namespace, release) = chart.split_once('/').unwrap_or_default();
         let target = Target::Chart(chart.clone());
-        let is_shared = record.others.iter().any(|app| app.spec.charts.contains(chart));
+        let is_shared = record
+            .others
+            .iter()
+            .any(|app| !app.is_dropped() && app.spec.charts.contains(chart));
         let Some(last) = Revision::last(record.ctx, namespace, release)
             .await?
             .filter(|_| !is_shared)
@@ -196,6 +206,26 @@ impl Dropped {
             self.data.extend(data);
         }
     }
+}
+
+/// True for the account and the Secrets of an application's source, and for the binding of `skep app add`. A root may list them.
+fn is_needed_for_pulls(app: &Application, id: &ResourceId) -> bool {
+    let meta = &app.metadata;
+    let is_near = id.namespace == meta.namespace;
+    app.spec.source.as_ref().is_some_and(|source| {
+        let has_own_account = source.service_account_name == account_name(&meta.name);
+        match id.kind {
+            Kind::ServiceAccount => is_near && id.name == source.service_account_name,
+            Kind::Secret => {
+                is_near && [&source.secret_name, &source.decryption_secret_name].contains(&&id.name)
+            }
+            Kind::RoleBinding => has_own_account && is_near && id.name == source.service_account_name,
+            Kind::ClusterRoleBinding => {
+                has_own_account && id.name == binding_name(&meta.namespace, &meta.name)
+            }
+            _ => false,
+        }
+    })
 }
 
 /// False for a node, to which a manifest only gives labels or taints, and for the namespace or definition of a `listed` object.

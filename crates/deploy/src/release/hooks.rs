@@ -1,0 +1,196 @@
+//! [`HookRun`]: runs each Job of a release's waves once, also if the release is interrupted and resumed.
+
+use std::time::Duration;
+
+use anyhow::Context as _;
+use futures::future::try_join_all;
+use serde_json::Value;
+use skep_api::{Application, Kind};
+use skep_client::{
+    Context, Header, ResourceId,
+    documents::Document,
+    live::Deletion,
+    reads,
+    writes::{delete_if_present, deletion, request_id},
+};
+use skep_proto::{DeleteRequest, Propagation};
+use tokio::time::Instant;
+
+use super::{
+    readiness::has_succeeded,
+    session::{Session, is_transient},
+};
+use crate::{
+    app::Record,
+    cascade::data_deleted_with,
+    chart::{claims::holds_data, helm::HelmError},
+    marks,
+    sync_order::Hook,
+};
+
+/// Annotation of a hook's Job or Pod: the run, and the index of the wave.
+const CREATED_FOR: &str = "skep.io/hook-run";
+
+/// For the pods of an earlier hook to end.
+const DELETION_TIMEOUT: Duration = Duration::from_mins(5);
+
+/// The context of a failure after which a pull does not try the release again, as that would repeat a Job.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub(crate) struct Permanent(pub String);
+
+/// True if trying the release again would run a failed hook or Job once more.
+pub fn is_permanent(error: &anyhow::Error) -> bool {
+    !is_transient(error)
+        && (error.is::<Permanent>() || error.downcast_ref().is_some_and(HelmError::is_failed_hook))
+}
+
+/// One pass through the waves. It is kept in the application's annotation as `RELEASE ID COMPLETED`.
+pub(super) struct HookRun {
+    id: String,
+    /// The number of waves whose Jobs have succeeded.
+    completed: usize,
+    /// The hooks of the waves that have begun.
+    pub hooks: Vec<Document>,
+}
+
+impl HookRun {
+    /// The interrupted run of the record's release, or a new one.
+    pub(super) fn of(record: &Record<'_>) -> Self {
+        let noted = record.app().metadata.annotations.get(Application::SYNC_PROGRESS);
+        let resumed = noted.and_then(|noted| {
+            let rest = noted.strip_prefix(&format!("{} ", record.number()?))?;
+            let (id, completed) = rest.split_once(' ')?;
+            Some((id.to_owned(), completed.parse().ok()?))
+        });
+        let (id, completed) = resumed.unwrap_or_else(|| (request_id(), 0));
+        Self {
+            id,
+            completed,
+            hooks: Vec::new(),
+        }
+    }
+
+    pub(super) async fn save(&self, session: &Session<'_>, record: &Record<'_>) -> anyhow::Result<()> {
+        let text = record
+            .number()
+            .map(|number| format!("{number} {} {}", self.id, self.completed));
+        session
+            .retry(async || record.annotate(Application::SYNC_PROGRESS, text.clone()).await)
+            .await
+    }
+
+    /// Prepares the documents of the wave with this index, and returns those to apply. The Jobs of earlier runs are deleted.
+    pub(super) async fn begin_wave(
+        &mut self,
+        session: &Session<'_>,
+        index: usize,
+        documents: &[Document],
+    ) -> anyhow::Result<Vec<Document>> {
+        let ctx = session.ctx;
+        let mark = format!("{}-{index}", self.id);
+        let mut due = Vec::new();
+        for mut document in documents.iter().cloned() {
+            let hook = Hook::of(&document.value);
+            self.hooks.extend(hook.is_some().then(|| document.clone()));
+            if index < self.completed && runs(&document) {
+                continue;
+            }
+            if let Some(hook) = hook.filter(|hook| hook.runs) {
+                match session
+                    .retry(async || reads::find(ctx, &document.id).await)
+                    .await?
+                {
+                    Some(live) if Header::of(&live).annotation(CREATED_FOR) == Some(mark.as_str()) => {
+                        continue;
+                    }
+                    Some(live) if hook.is_recreated || has_succeeded(&live).is_err() => {
+                        session
+                            .retry(async || delete(ctx, &document.id, &live).await)
+                            .await?;
+                    }
+                    _ => {}
+                }
+                document.value["metadata"]["annotations"][CREATED_FOR] = mark.as_str().into();
+            }
+            due.push(document);
+        }
+        Ok(due)
+    }
+
+    /// Waits for the Jobs and hook Pods among the documents. True if the run has advanced.
+    pub(super) async fn complete_wave(
+        &mut self,
+        session: &Session<'_>,
+        index: usize,
+        documents: &[Document],
+    ) -> anyhow::Result<bool> {
+        if index < self.completed || !documents.iter().any(runs) {
+            return Ok(false);
+        }
+        // All at once: a Job that has failed and deleted itself would pass for a success.
+        let waits = documents.iter().filter(|one| runs(one)).map(async |one| {
+            let ended = session.wait_for(&one.id).await;
+            ended.with_context(|| Permanent(format!("{} has not succeeded", one.id)))
+        });
+        try_join_all(waits).await?;
+        self.completed = index + 1;
+        Ok(true)
+    }
+
+    /// Carries out the delete policies. As in Argo CD, they go by the outcome of the whole release: a Job may need an earlier hook's account.
+    pub(super) async fn delete_hooks(
+        &mut self,
+        session: &Session<'_>,
+        is_success: bool,
+    ) -> anyhow::Result<()> {
+        let is_due = |hook: Hook| {
+            if is_success {
+                hook.is_deleted_on_success
+            } else {
+                hook.is_deleted_on_failure
+            }
+        };
+        for Document { id, value, .. } in self.hooks.drain(..).rev() {
+            if Hook::of(&value).is_some_and(is_due) {
+                session
+                    .retry(async || delete_unless_guarded(session, &id).await)
+                    .await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn runs(document: &Document) -> bool {
+    document.id.kind == Kind::Job || Hook::of(&document.value).is_some_and(|hook| hook.runs)
+}
+
+/// An object with data or a mark is left to the pruning, which has the guards.
+async fn delete_unless_guarded(session: &Session<'_>, id: &ResourceId) -> anyhow::Result<()> {
+    let ctx = session.ctx;
+    let Some(live) = reads::find(ctx, id).await? else {
+        return Ok(());
+    };
+    if holds_data(&live)
+        || matches!(id.kind, Kind::Application | Kind::Node)
+        || marks::against_deletion(&live).is_some()
+        || data_deleted_with(ctx, id).await?.is_some()
+    {
+        return Ok(());
+    }
+    delete_if_present(ctx, deletion(id)).await?;
+    session.print_line(&format!("{id} deleted by its hook-delete-policy"))
+}
+
+/// Waits for the pods, so that no two migrations run at once.
+async fn delete(ctx: &Context, id: &ResourceId, live: &Value) -> anyhow::Result<()> {
+    let old = Deletion::of(id, live);
+    let request = DeleteRequest {
+        uid: old.uid.clone(),
+        propagation: Propagation::Foreground.into(),
+        ..deletion(id)
+    };
+    delete_if_present(ctx, request).await?;
+    old.wait(ctx, Instant::now() + DELETION_TIMEOUT).await
+}
