@@ -42,6 +42,10 @@ pub enum Observation {
         /// When the poll has ended.
         ended: Instant,
     },
+    /// Answers [`Action::CheckDependencies`].
+    Dependencies(Option<SyncCondition>),
+    /// Answers [`Action::Run`] of a pull that was stopped, as the source has another revision or other settings.
+    Superseded,
     /// Answers [`Action::Run`]: the outcome and the warnings of the process, or why it has failed.
     Ran(Result<(Outcome, Option<String>), String>),
     /// Answers [`Action::WriteStatus`].
@@ -71,6 +75,8 @@ pub enum Action {
         /// A poll of the same source that began at this time or later is reused.
         since: Instant,
     },
+    /// Call [`crate::unmet_dependency`] for this revision.
+    CheckDependencies(String),
     /// Have the process work in the cluster.
     Run {
         /// For the process.
@@ -106,6 +112,10 @@ pub enum Event {
     InstalledWithWarnings(String),
     /// Drift was undone; with the message.
     SelfHealed(String),
+    /// Dropped objects were deleted or kept; with the message.
+    Pruned(String),
+    /// New values were refused or rolled back; with the message.
+    ValuesRejected(String),
 }
 
 impl Event {
@@ -115,6 +125,8 @@ impl Event {
             Self::SyncCondition(sync_condition) => sync_condition.reason.as_str(),
             Self::InstalledWithWarnings(_) => "InstalledWithWarnings",
             Self::SelfHealed(_) => "Mended",
+            Self::Pruned(_) => "Pruned",
+            Self::ValuesRejected(_) => "ValuesRejected",
         }
     }
 
@@ -122,7 +134,10 @@ impl Event {
     pub fn message(&self) -> &str {
         match self {
             Self::SyncCondition(sync_condition) => &sync_condition.message,
-            Self::InstalledWithWarnings(message) | Self::SelfHealed(message) => message,
+            Self::InstalledWithWarnings(message)
+            | Self::SelfHealed(message)
+            | Self::Pruned(message)
+            | Self::ValuesRejected(message) => message,
         }
     }
 
@@ -130,8 +145,8 @@ impl Event {
     pub fn is_warning(&self) -> bool {
         match self {
             Self::SyncCondition(sync_condition) => sync_condition.reason.is_warning(),
-            Self::InstalledWithWarnings(_) => true,
-            Self::SelfHealed(_) => false,
+            Self::InstalledWithWarnings(_) | Self::ValuesRejected(_) => true,
+            Self::SelfHealed(_) | Self::Pruned(_) => false,
         }
     }
 }

@@ -3,6 +3,7 @@
 
 mod action;
 mod chart_version;
+mod dependencies;
 mod memory;
 mod offer;
 mod protocol;
@@ -15,8 +16,9 @@ mod sync_condition;
 
 pub use action::{Action, Event, Now, Observation, Requeue, Step};
 pub use chart_version::ChartVersion;
+pub use dependencies::unmet_dependency;
 pub use memory::Memory;
-pub use protocol::{Access, Outcome, PullResponse, PullSpec, Work};
+pub use protocol::{Access, Outcome, PullResponse, PullSpec, PullWork, Work};
 pub use reconcile::Reconcile;
 pub use revision::{PINNED_COMMIT, choose_revision, offer_with_chart, short_revision, tree_revision};
 pub use site_report::SiteReport;

@@ -2,6 +2,8 @@
 
 use std::time::{Duration, Instant};
 
+use skep_api::SourceStatus;
+
 use crate::{site_report::SiteReport, sync_condition::Reason};
 
 /// The first pause after a failure; it doubles up to the source's interval.
@@ -20,15 +22,19 @@ pub struct Memory {
     pub(crate) check: Option<String>,
     pub(crate) polled_at: Option<Instant>,
     pub(crate) fetched: Option<Fetched>,
+    /// True from the stop of a pull until the next one.
+    pub(crate) has_superseded: bool,
     pub(crate) unapplied: Option<Unapplied>,
     backoff: Option<Backoff>,
 }
 
-/// A revision that waits for the window.
+/// A revision that waits for the window or for a wave.
 #[derive(Clone, Debug)]
 pub(crate) struct Fetched {
     pub revision: String,
     pub settings: String,
+    /// False if it is only known from the status: another server may have its files.
+    pub is_on_disk: bool,
 }
 
 /// A revision that is fetched, and that the last attempts could not apply.
@@ -52,6 +58,17 @@ impl Memory {
         self.is_compared = false;
     }
 
+    /// Takes over the fetched revision of a server that has restarted, or has led before.
+    pub(crate) fn recall(&mut self, status: &SourceStatus) {
+        if self.polled_at.is_none() && !status.fetched.is_empty() {
+            self.fetched = Some(Fetched {
+                revision: status.fetched.clone(),
+                settings: status.fetched_settings.clone(),
+                is_on_disk: false,
+            });
+        }
+    }
+
     /// Puts a revision that keeps failing into a site's report.
     pub(crate) fn amend(&self, report: &mut SiteReport) {
         if let Some(unapplied) = &self.unapplied
@@ -72,6 +89,9 @@ impl Memory {
 
     /// Records the end of a reconcile, and returns the pause before the next one.
     pub(crate) fn next_pause(&mut self, reason: Reason, interval: Duration, now: Instant) -> Duration {
+        if self.has_superseded && reason == Reason::Progressing {
+            return Duration::ZERO;
+        }
         if !reason.is_retried() {
             self.backoff = None;
             // The applications of one source are then reconciled together, and share one poll.

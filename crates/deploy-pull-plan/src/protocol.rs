@@ -5,7 +5,7 @@
 use std::{collections::BTreeMap, path::PathBuf};
 
 use serde::{Deserialize, Deserializer, Serialize};
-use skep_api::{ApplicationSource, FromValue, Time};
+use skep_api::{ApplicationSource, FromValue, SourceType, Time};
 
 use crate::site_report::SiteReport;
 
@@ -48,19 +48,29 @@ pub struct PullSpec {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Work {
     /// Fetches a revision, and installs it unless the window is closed.
-    Pull {
-        /// As the source offers it.
-        revision: String,
-        /// False while the window is closed.
-        may_switch: bool,
-        /// A signed revision from before this time is refused.
-        not_before: Option<Time>,
-    },
+    Pull(PullWork),
+    /// Installs the deployed bundle's stored content with the site's present values.
+    ChangeValues,
     /// Compares the objects with the last release.
     Compare {
         /// True to undo the differences.
         self_heal: bool,
     },
+}
+
+/// The revision of a pull, and the limits on installing it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PullWork {
+    /// As the source offers it.
+    pub revision: String,
+    /// False while the window is closed.
+    pub may_switch: bool,
+    /// A signed revision from before this time is refused.
+    pub not_before: Option<Time>,
+    /// True for a sync, which also applies the content of the deployed or the rejected release.
+    pub is_forced: bool,
+    /// True if the last pull was stopped for this one, before it could roll its release back.
+    pub supersedes: bool,
 }
 
 /// The way to the API, as the source's ServiceAccount.
@@ -92,8 +102,10 @@ pub enum Outcome {
     Fetched,
     /// The revision waits for the upgrade of skep that it has started; with the upgrade's progress.
     Upgrading(String),
-    /// With the time at which it was made, if it is signed.
-    Installed(Option<Time>),
+    /// The release is pending, and waits for this wave.
+    Progressing(String),
+    /// With the time at which it was made, if it is signed; and with the way in which its path was read.
+    Installed(Option<Time>, Option<SourceType>),
     /// The revision did not become ready or can never be accepted, for this reason, and is not tried again.
     Rejected(String),
     /// The revision is fetched, but cannot be rendered or applied, for this reason. It is tried again, as the cause may be in the cluster.
@@ -104,6 +116,8 @@ pub enum Outcome {
         drift: Vec<String>,
         /// The first of those that were restored.
         healed: Vec<String>,
+        /// The first lines of a pruning that was due.
+        pruned: Vec<String>,
     },
 }
 

@@ -20,6 +20,10 @@ pub enum Reason {
     Synced,
     /// Objects differ from the last release.
     Drifted,
+    /// A revision is being installed, or waits for one of its waves.
+    Progressing,
+    /// A revision waits for an application in `dependsOn`.
+    DependencyNotReady,
     /// A fetched revision waits for the window.
     Waiting,
     /// A revision waits for the upgrade of skep that it has started.
@@ -30,7 +34,7 @@ pub enum Reason {
     Absent,
     /// The source is not polled.
     Suspended,
-    /// A Secret, ServiceAccount or server of the source is missing or unusable.
+    /// A Secret, ServiceAccount, dependency or server of the source is missing or unusable.
     Misconfigured,
     /// A remote source cannot be polled.
     Unreachable,
@@ -41,7 +45,7 @@ pub enum Reason {
 }
 
 impl SyncCondition {
-    /// The verdict on the last revision; `None` before the first.
+    /// The condition for the last revision; `None` before the first.
     pub(crate) fn of_status(status: &SourceStatus) -> Option<Self> {
         let revision = short_revision(&status.revision);
         Some(match (&status.failure, &status.drift[..]) {
@@ -56,7 +60,7 @@ impl SyncCondition {
 }
 
 impl Reason {
-    /// The verdict with this reason.
+    /// The condition with this reason.
     pub fn with(self, message: impl Into<String>) -> SyncCondition {
         SyncCondition {
             reason: self,
@@ -69,6 +73,8 @@ impl Reason {
         match self {
             Self::Synced => "Synced",
             Self::Drifted => "Drifted",
+            Self::Progressing => "Progressing",
+            Self::DependencyNotReady => "DependencyNotReady",
             Self::Waiting => "Waiting",
             Self::Upgrading => "Upgrading",
             Self::Rejected => "Rejected",
@@ -97,7 +103,13 @@ impl Reason {
     pub(crate) fn is_warning(self) -> bool {
         !matches!(
             self,
-            Self::Synced | Self::Waiting | Self::Upgrading | Self::Absent | Self::Suspended
+            Self::Synced
+                | Self::Progressing
+                | Self::DependencyNotReady
+                | Self::Waiting
+                | Self::Upgrading
+                | Self::Absent
+                | Self::Suspended
         )
     }
 }

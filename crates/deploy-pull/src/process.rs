@@ -73,6 +73,7 @@ async fn redacted_work(spec: &PullSpec, work: &Work, access: &Access) -> anyhow:
     let outcome = match Box::pin(work_in_cluster(&ctx, spec, work)).await {
         Ok(Outcome::Rejected(why)) => Outcome::Rejected(ctx.redact(&why)),
         Ok(Outcome::Unapplied(why)) => Outcome::Unapplied(ctx.redact(&why)),
+        Ok(Outcome::Progressing(why)) => Outcome::Progressing(ctx.redact(&why)),
         Ok(outcome) => outcome,
         Err(error) => anyhow::bail!(ctx.redact(&one_line(&error))),
     };
@@ -80,7 +81,7 @@ async fn redacted_work(spec: &PullSpec, work: &Work, access: &Access) -> anyhow:
         source::persist(&spec.directory)?;
     }
     let warnings = match outcome {
-        Outcome::Installed(_) => reporter.last_warnings(),
+        Outcome::Installed(..) => reporter.last_warnings(),
         _ => Vec::new(),
     };
     Ok(PullResponse { outcome, warnings })

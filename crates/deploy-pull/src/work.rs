@@ -1,16 +1,18 @@
 //! The work in the cluster: pulling a revision, or comparing the objects with the last release.
 
+use std::collections::BTreeSet;
+
 use anyhow::{Context as _, ensure};
-use skep_api::{Application, ApplicationRelease, ReleasePhase, Time};
+use skep_api::{Application, ApplicationRelease, ApplicationSource, ReleasePhase, Time};
 use skep_client::{
     Context,
     errors::{self, one_line},
 };
 use skep_deploy::{
     app::{self, Pruning, Recovery},
-    release::{InstallOptions, is_transient},
+    release::{InstallOptions, WaveNotReady, is_permanent, is_transient},
 };
-use skep_deploy_pull_plan::{Outcome, PullSpec, Work, short_revision};
+use skep_deploy_pull_plan::{Outcome, PullSpec, PullWork, Work, short_revision};
 
 use crate::{
     install::Pull,
@@ -21,6 +23,9 @@ use crate::{
 /// More objects with drift are not named.
 const DRIFT_NAMED_MAX: usize = 10;
 
+/// The lines of one event.
+const PRUNED_NAMED_MAX: usize = 10;
+
 pub(crate) async fn work_in_cluster(ctx: &Context, spec: &PullSpec, work: &Work) -> anyhow::Result<Outcome> {
     let source = &spec.source;
     let account = &source.service_account_name;
@@ -30,31 +35,50 @@ pub(crate) async fn work_in_cluster(ctx: &Context, spec: &PullSpec, work: &Work)
             spec.namespace
         )
     })?;
-    let options = InstallOptions {
-        wait: source.rollback_on_failure,
+    match work {
+        Work::Compare { self_heal } => Box::pin(compare(ctx, &app, options(source, &app), *self_heal)).await,
+        Work::ChangeValues => Box::pin(change_values(ctx, spec, app)).await,
+        Work::Pull(work) => {
+            let outcome = Box::pin(pull(ctx, spec, work, app.clone())).await;
+            if work.supersedes && !matches!(outcome, Ok(Outcome::Installed(..) | Outcome::Progressing(_))) {
+                Box::pin(roll_back_superseded(ctx, &app, options(source, &app))).await?;
+            }
+            outcome
+        }
+    }
+}
+
+fn options(source: &ApplicationSource, app: &Application) -> InstallOptions {
+    // With nothing to go back to, the health follows the workloads, however long they take.
+    let roll_back = source.rollback_on_failure && app.spec.deployed().is_some();
+    InstallOptions {
+        wait: roll_back,
         timeout: source.time_limit(),
         pruning: Pruning {
             is_off: source.keep_dropped,
             delete_claims: source.delete_claims,
             delete_definitions: source.delete_definitions,
         },
-        postpones_pruning: true,
-        roll_back: source.rollback_on_failure,
+        is_pull: true,
+        roll_back,
         quiet: true,
-        dry_run: false,
+        ..InstallOptions::default()
+    }
+}
+
+async fn pull(ctx: &Context, spec: &PullSpec, work: &PullWork, app: Application) -> anyhow::Result<Outcome> {
+    let source = &spec.source;
+    let PullWork {
+        ref revision,
+        may_switch,
+        not_before,
+        ..
+    } = *work;
+    let options = InstallOptions {
+        skips_unchanged: !work.is_forced,
+        ..options(source, &app)
     };
-    let (revision, may_switch, not_before) = match work {
-        Work::Compare { self_heal } => {
-            app::finish_pruning(ctx, &app, &options).await?;
-            return compare(ctx, &app, self_heal.then_some(options)).await;
-        }
-        Work::Pull {
-            revision,
-            may_switch,
-            not_before,
-        } => (revision, *may_switch, *not_before),
-    };
-    let sync = app.metadata.annotations.get(skep_api::ApplicationSource::SYNC);
+    let sync = app.metadata.annotations.get(ApplicationSource::SYNC);
     let store = Store::open(&spec.directory, revision, sync.map_or("", String::as_str))?;
     let fetcher = &Fetcher::new(spec, &store, Some(revision));
     let (fetched, signed_at) = match source::fetch(fetcher, revision, &app).await {
@@ -94,16 +118,70 @@ pub(crate) async fn work_in_cluster(ctx: &Context, spec: &PullSpec, work: &Work)
         title,
     };
     let installed = match &fetched {
-        Fetched::Tree(root, _) => pull.tree(root, may_switch).await.map(drop),
-        Fetched::Bundles(chain) => pull.bundles(chain, may_switch).await,
+        Fetched::Tree(root, _) => pull.tree(root, may_switch).await.map(Some),
+        Fetched::Bundles(chain) => pull.bundles(chain, may_switch).await.map(|()| None),
     };
     match installed {
-        Err(error) if error.is::<Recovery>() => Ok(Outcome::Rejected(one_line(&error))),
-        Err(error) if is_transient(&error) => Err(error),
-        Err(error) => Ok(Outcome::Unapplied(one_line(&error))),
-        Ok(()) if may_switch => Ok(Outcome::Installed(signed_at)),
-        Ok(()) => Ok(Outcome::Fetched),
+        Ok(r#type) if may_switch => Ok(Outcome::Installed(signed_at, r#type)),
+        Ok(_) => Ok(Outcome::Fetched),
+        Err(error) => outcome_of(error),
     }
+}
+
+fn outcome_of(error: anyhow::Error) -> anyhow::Result<Outcome> {
+    let cause = one_line(&error);
+    if error.is::<Recovery>() || is_permanent(&error) {
+        Ok(Outcome::Rejected(cause))
+    } else if error.is::<WaveNotReady>() {
+        Ok(Outcome::Progressing(cause))
+    } else if is_transient(&error) {
+        Err(error)
+    } else {
+        Ok(Outcome::Unapplied(cause))
+    }
+}
+
+async fn change_values(ctx: &Context, spec: &PullSpec, app: Application) -> anyhow::Result<Outcome> {
+    let store = Store::open(&spec.directory, "", "")?;
+    let pull = Pull {
+        ctx,
+        spec,
+        fetcher: &Fetcher::new(spec, &store, None),
+        options: InstallOptions {
+            skips_unchanged: true,
+            ..options(&spec.source, &app)
+        },
+        app,
+        title: String::new(),
+    };
+    pull.change_values()
+        .await
+        .map(|()| Outcome::Installed(None, None))
+        .or_else(outcome_of)
+}
+
+/// The release that was given up must not stay if its successor could not even begin.
+async fn roll_back_superseded(
+    ctx: &Context,
+    before: &Application,
+    options: InstallOptions,
+) -> anyhow::Result<()> {
+    let app = app::get(ctx, &before.metadata.name).await?;
+    let last = app.spec.releases.last();
+    let is_left =
+        last == before.spec.releases.last() && last.is_some_and(|last| last.phase == ReleasePhase::Pending);
+    let Some(deployed) = app.spec.deployed().filter(|_| options.roll_back && is_left) else {
+        return Ok(());
+    };
+    let options = InstallOptions {
+        roll_back: false,
+        pruning: Pruning {
+            is_off: options.pruning.is_off,
+            ..Pruning::default()
+        },
+        ..options
+    };
+    app::roll_back(ctx, &app, Some(deployed.number), &options).await
 }
 
 fn check_age(signed_at: Option<Time>, not_before: Option<Time>, app: &Application) -> anyhow::Result<()> {
@@ -120,8 +198,15 @@ fn check_age(signed_at: Option<Time>, not_before: Option<Time>, app: &Applicatio
 async fn compare(
     ctx: &Context,
     app: &Application,
-    self_heal: Option<InstallOptions>,
+    options: InstallOptions,
+    self_heal: bool,
 ) -> anyhow::Result<Outcome> {
+    let mut pruned = app::finish_pruning(ctx, app, &options).await?;
+    if pruned.len() > PRUNED_NAMED_MAX {
+        // The objects that stay are named last, and need attention.
+        let more = pruned.drain(..pruned.len() - PRUNED_NAMED_MAX).count();
+        pruned.push(format!("and {more} more"));
+    }
     let mut healed = Vec::new();
     // Else somebody is installing it, or applying it again would fail again.
     if app
@@ -133,18 +218,16 @@ async fn compare(
         return Ok(Outcome::Compared {
             drift: Vec::new(),
             healed,
+            pruned,
         });
     }
     let drifted = async || {
-        let found = app::drifted(ctx, app::documents(ctx, app, None).await?.0).await?;
-        let names = found
-            .iter()
-            .take(DRIFT_NAMED_MAX)
-            .map(|(document, _)| document.id.to_string());
-        anyhow::Ok(Vec::from_iter(names))
+        let (found, _) = app::differences(ctx, app, None).await?;
+        let names = BTreeSet::from_iter(found.iter().map(|(id, _)| id.to_string()));
+        anyhow::Ok(Vec::from_iter(names.into_iter().take(DRIFT_NAMED_MAX)))
     };
     let mut drift = drifted().await?;
-    if let Some(options) = self_heal.filter(|_| !drift.is_empty()) {
+    if self_heal && !drift.is_empty() {
         let options = InstallOptions {
             wait: false,
             roll_back: false,
@@ -159,5 +242,9 @@ async fn compare(
         healed = std::mem::replace(&mut drift, drifted().await?);
         healed.retain(|name| !drift.contains(name));
     }
-    Ok(Outcome::Compared { drift, healed })
+    Ok(Outcome::Compared {
+        drift,
+        healed,
+        pruned,
+    })
 }

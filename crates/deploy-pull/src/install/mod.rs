@@ -32,28 +32,13 @@ impl Pull<'_> {
     pub(crate) async fn bundles(&self, chain: &[Bundle], may_switch: bool) -> anyhow::Result<()> {
         let last = chain.last().context("there is no bundle")?;
         let charts = &last.contents().charts;
-        let known = Vec::from_iter(
-            charts
-                .iter()
-                .map(|chart| format!("{}.yaml", chart.release))
-                .chain(["patches.yaml".to_owned()]),
-        );
         let mut content = bundle::request(last, &SiteOptions::default())?.content;
         let is_empty = content.manifests.is_empty() && charts.is_empty();
         ensure!(
             !is_empty || self.spec.source.upgrade_skep,
             "the bundle has no objects, and nothing was deleted: spec.source.upgradeSkep takes its programs"
         );
-        content.values = charts
-            .iter()
-            .filter_map(|chart| {
-                Some((
-                    chart.release.clone(),
-                    vec![self.value(&format!("{}.yaml", chart.release))?],
-                ))
-            })
-            .collect();
-        content.patches = self.patches(&known)?;
+        self.set_bundle_values(&mut content)?;
         bundle::upload_chain(self.ctx, chain).await?;
         if !may_switch || is_empty {
             return Ok(());
@@ -65,6 +50,41 @@ impl Pull<'_> {
             async { Ok(()) },
         )
         .await
+    }
+
+    /// Puts the site's values onto the deployed release of a bundle.
+    pub(crate) async fn change_values(&self) -> anyhow::Result<()> {
+        if self.spec.values.is_none() {
+            return Ok(());
+        }
+        app::change_values(
+            self.ctx,
+            &self.app,
+            |content| self.set_bundle_values(content),
+            &self.options,
+        )
+        .await
+    }
+
+    fn set_bundle_values(&self, content: &mut Content) -> anyhow::Result<()> {
+        let charts = &content.charts;
+        let known = Vec::from_iter(
+            charts
+                .iter()
+                .map(|chart| format!("{}.yaml", chart.release))
+                .chain(["patches.yaml".to_owned()]),
+        );
+        content.values = charts
+            .iter()
+            .filter_map(|chart| {
+                Some((
+                    chart.release.clone(),
+                    vec![self.value(&format!("{}.yaml", chart.release))?],
+                ))
+            })
+            .collect();
+        content.patches = self.patches(&known)?;
+        Ok(())
     }
 
     /// Without a Secret for them, the values that the site has given by hand stay in use.

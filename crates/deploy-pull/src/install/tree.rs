@@ -138,7 +138,7 @@ impl Pull<'_> {
         let apps: Vec<Application> = live::list_as(self.ctx, namespace, "").await?;
         if let Some(other) = apps
             .iter()
-            .find(|app| app.metadata.name != *name && has_stack(app))
+            .find(|app| app.metadata.name != *name && has_stack(app) && !app.is_dropped())
         {
             anyhow::bail!(
                 "the stack in {namespace} belongs to the application {}: give the source to that one, or use another namespace",
@@ -147,7 +147,7 @@ impl Pull<'_> {
         }
         for kind in [Kind::Deployment, Kind::StatefulSet, Kind::DaemonSet, Kind::Job]
             .into_iter()
-            .filter(|_| !has_stack(&self.app))
+            .filter(|_| !apps.iter().any(has_stack))
         {
             let workloads = Listing::new(kind, namespace).objects(self.ctx).await?;
             ensure!(
@@ -189,6 +189,7 @@ impl Pull<'_> {
             quiet: true,
             wait: self.options.wait.then_some(self.options.timeout),
             roll_back: self.options.roll_back,
+            skips_unchanged: self.options.skips_unchanged,
             ..DeployOptions::default()
         };
         stack::pin_images(

@@ -4,7 +4,9 @@ use std::path::PathBuf;
 
 use skep_api::{Application, ApplicationSource, Resource};
 use skep_controllers::{EventNote, events};
-use skep_deploy_pull_plan::{Action, Event, Memory, Now, Observation, Reconcile, Requeue};
+use skep_deploy_pull_plan::{
+    Action, Event, Memory, Now, Observation, PullSpec, Reconcile, Requeue, Work, unmet_dependency,
+};
 use tokio::time::{Instant, sleep_until};
 
 use super::{
@@ -12,6 +14,7 @@ use super::{
     polls::{Polls, Subscription},
     process, spec,
     status::write_condition,
+    successor::Successor,
 };
 use crate::{clock::now, failure::Failure, stamp::stamp_new, tasks::queue};
 
@@ -66,7 +69,11 @@ impl Executor<'_> {
                     if let Some(start) = start_at {
                         sleep_until(start.into()).await;
                     }
-                    Observation::Ran(process::work(self.puller, &spec, work).await)
+                    Box::pin(self.work(&spec, work)).await
+                }
+                Action::CheckDependencies(revision) => {
+                    let state = self.puller.replica.view();
+                    Observation::Dependencies(unmet_dependency(self.app, &revision, &|key| state.get(key)))
                 }
                 Action::WriteStatus(status, sync_condition) => {
                     write_condition(&self.puller.replica, self.app, &status, sync_condition).await?;
@@ -76,6 +83,25 @@ impl Executor<'_> {
                 Action::Requeue(Requeue::After(pause)) => return Ok(queue::Requeue::After(pause)),
                 Action::Requeue(Requeue::At(time)) => return Ok(queue::Requeue::At(time)),
             };
+        }
+    }
+
+    async fn work(&self, spec: &PullSpec, work: Work) -> Observation {
+        let running = process::work(self.puller, spec, work.clone());
+        let Work::Pull(pull) = &work else {
+            return Observation::Ran(running.await);
+        };
+        let successor = Successor {
+            replica: &self.puller.replica,
+            polls: self.polls,
+            app: self.app,
+            spec,
+            revision: &pull.revision,
+        };
+        tokio::select! {
+            biased;
+            result = running => Observation::Ran(result),
+            () = successor.wait(), if pull.may_switch => Observation::Superseded,
         }
     }
 

@@ -11,6 +11,7 @@ mod slots;
 mod snapshot_copy;
 mod spec;
 mod status;
+mod successor;
 mod wakes;
 
 use std::{
@@ -92,7 +93,19 @@ impl Task for Pulls {
     }
 
     async fn reconcile(&self, (_, key): (Kind, ObjectKey)) -> Result<Requeue, Failure> {
-        let _slot = self.slots.take(&key.namespace).await;
+        // A parent that removes its child holds a slot, and waits for the child to report its stop.
+        let is_pulled = self
+            .puller
+            .replica
+            .view()
+            .get::<Application>(&key)
+            .and_then(process::active_source)
+            .is_some();
+        let _slot = if is_pulled {
+            Some(self.slots.take(&key.namespace).await)
+        } else {
+            None
+        };
         Box::pin(self.reconcile_application(key)).await
     }
 }

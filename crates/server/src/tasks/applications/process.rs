@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use rustix::process::geteuid;
-use skep_api::{Application, Resource};
+use skep_api::{Application, ApplicationSource};
 use skep_deploy_pull_plan::{Access, Outcome, PullResponse, PullSpec, Work};
 use skep_proto::IssueTokenRequest;
 use skep_sys::child::{self, Capture, Input};
@@ -118,15 +118,21 @@ fn one_line(output: &[u8]) -> String {
     Vec::from_iter(lines).join("; ")
 }
 
+/// The source of an application that is neither suspended nor dropped.
+pub(super) fn active_source(app: &Application) -> Option<&ApplicationSource> {
+    app.spec
+        .source
+        .as_ref()
+        .filter(|source| !source.suspend && !app.is_dropped())
+}
+
 async fn withdrawn(replica: &Replica, spec: &PullSpec) {
     let key = skep_api::ObjectKey::new(&spec.namespace, &spec.name);
     let mut revisions = replica.revisions();
     let is_wanted = || {
         let state = replica.view();
-        let source = state
-            .object(Application::KIND, &key)
-            .and_then(|object| Application::from_object(object)?.spec.source.as_ref());
-        source.is_some_and(|source| !source.suspend && source.server == spec.source.server)
+        let source = state.get::<Application>(&key).and_then(active_source);
+        source.is_some_and(|source| source.server == spec.source.server)
     };
     while is_wanted() && revisions.changed().await.is_ok() {}
 }

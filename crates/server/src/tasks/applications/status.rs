@@ -12,6 +12,9 @@ use crate::{clock::now, failure::Failure, replica::Replica};
 /// Attempts to write the status while others write the application.
 const WRITES_MAX: usize = 10;
 
+/// The first format with the fetched revision and the type in the status.
+const FETCHED_SINCE: u32 = 21;
+
 /// For an application that no longer has a source.
 pub(super) async fn clear_status(replica: &Replica, app: &Application) -> Result<(), Failure> {
     let clear = |status: &mut ApplicationStatus| {
@@ -56,6 +59,13 @@ pub(super) async fn write_condition(
         last_transition_time: Some(now().whole_secs()),
         ..Condition::new(Application::SYNCED, holds, reason.as_str(), message)
     };
+    let mut status = status.clone();
+    if replica.view().format() < FETCHED_SINCE {
+        status.r#type = None;
+        status.series_signed_at = None;
+        status.fetched.clear();
+        status.fetched_settings.clear();
+    }
     let change = |whole: &mut ApplicationStatus| {
         whole.source = Some(status.clone());
         Condition::set(&mut whole.conditions, condition.clone());

@@ -1,15 +1,17 @@
 //! [`Reconcile`]: one run for one application. It polls the source, pulls a new revision, compares the objects, and writes the status.
 
+mod pull;
+mod replay;
+
 use std::{mem, sync::Arc, time::Duration};
 
 use skep_api::{Application, ApplicationSource, Condition, SourceStatus, Time};
 
 use crate::{
     action::{Action, Event, Now, Observation, Requeue, Step},
-    memory::{Fetched, Memory, Unapplied},
+    memory::Memory,
     offer::Offer,
     protocol::{Outcome, PullSpec, Work},
-    revision::short_revision,
     sync_condition::{Reason, SyncCondition},
 };
 
@@ -38,11 +40,9 @@ enum State {
     Starting,
     Configuring,
     Polling(Config),
-    Pulling {
-        config: Config,
-        offer: Offer,
-        revision: String,
-    },
+    CheckingDependencies(Candidate),
+    Pulling(Candidate),
+    ChangingValues(Candidate),
     Comparing {
         offer: Offer,
         /// Why a new revision is not installed yet.
@@ -58,6 +58,15 @@ enum State {
 struct Config {
     spec: Arc<PullSpec>,
     settings: String,
+    /// True at a site of a channel that has rejected its last revision, or rolled it back.
+    has_refused: bool,
+}
+
+/// A revision that is to be installed.
+struct Candidate {
+    config: Config,
+    offer: Offer,
+    revision: String,
 }
 
 type Transition = (State, Action);
@@ -92,10 +101,13 @@ impl<'a> Reconcile<'a> {
     /// If the observation does not answer the last action.
     pub fn step(&mut self, memory: &mut Memory, observation: Observation, now: Now) -> Step {
         let (state, action) = match (mem::replace(&mut self.state, State::Done), observation) {
-            (State::Starting, Observation::Started) if self.source.suspend => {
-                self.write_status(memory, Reason::Suspended.with("spec.source.suspend is set"), now)
+            (State::Starting, Observation::Started) => {
+                memory.recall(&self.status);
+                match self.suspension() {
+                    Some(why) => self.write_status(memory, Reason::Suspended.with(why), now),
+                    None => (State::Configuring, Action::Configure),
+                }
             }
-            (State::Starting, Observation::Started) => (State::Configuring, Action::Configure),
             (State::Configuring, Observation::Misconfigured(why)) => {
                 self.write_status(memory, Reason::Misconfigured.with(why), now)
             }
@@ -106,20 +118,22 @@ impl<'a> Reconcile<'a> {
                 memory.polled_at = Some(ended);
                 self.pull_if_new(memory, config, Offer::new(self.source, offer), now)
             }
-            (
-                State::Pulling {
-                    config,
-                    offer,
-                    revision,
-                },
-                Observation::Ran(result),
-            ) => {
-                let obstacle = self.record_pull(memory, &revision, config.settings, result);
-                if obstacle.is_some() {
-                    // The revision may be applied in part: if the source returns to the last one, that has to be installed again.
-                    self.status.settings = origin(&self.status.settings).to_owned();
-                }
-                let pending = obstacle.or_else(|| self.waiting(memory, &revision));
+            (State::CheckingDependencies(candidate), Observation::Dependencies(None)) => {
+                self.pull(memory, candidate)
+            }
+            (State::CheckingDependencies(candidate), Observation::Dependencies(unmet)) => {
+                self.compare_if_due(memory, candidate.config.spec, candidate.offer, unmet, now)
+            }
+            (State::Pulling(candidate), Observation::Ran(result)) => {
+                let pending = self.after_pull(memory, &candidate, result);
+                self.compare_if_due(memory, candidate.config.spec, candidate.offer, pending, now)
+            }
+            (State::Pulling(candidate), Observation::Superseded) => {
+                let sync_condition = self.after_stop(memory, &candidate.revision);
+                self.write_status(memory, sync_condition, now)
+            }
+            (State::ChangingValues(Candidate { config, offer, .. }), Observation::Ran(result)) => {
+                let pending = self.record_values(memory, config.settings, result.map(|(outcome, _)| outcome));
                 self.compare_if_due(memory, config.spec, offer, pending, now)
             }
             (State::Comparing { offer, pending }, Observation::Ran(result)) => {
@@ -141,7 +155,23 @@ impl<'a> Reconcile<'a> {
         }
     }
 
+    fn suspension(&self) -> Option<String> {
+        match self.app.metadata.annotations.get(Application::DROPPED_BY) {
+            Some(parent) => Some(format!(
+                "the application {parent} has dropped it, and removes it when it prunes"
+            )),
+            None => self
+                .source
+                .suspend
+                .then(|| "spec.source.suspend is set".to_owned()),
+        }
+    }
+
     fn poll(&self, memory: &mut Memory, mut spec: PullSpec, settings: String, now: Now) -> Transition {
+        let has_refused = spec
+            .report
+            .as_ref()
+            .is_some_and(|report| !report.rejection.is_empty());
         if let Some(report) = &mut spec.report {
             memory.amend(report);
         }
@@ -160,114 +190,14 @@ impl<'a> Reconcile<'a> {
             spec: spec.clone(),
             since: now.monotonic.checked_sub(age).unwrap_or(now.monotonic),
         };
-        (State::Polling(Config { spec, settings }), action)
-    }
-
-    fn pull_if_new(&mut self, memory: &mut Memory, config: Config, offer: Offer, now: Now) -> Transition {
-        // A revision that the source has withdrawn, as a halted channel does, no longer waits for the window.
-        memory.fetched.take_if(|fetched| match &offer {
-            Offer::Revision(revision) => *revision != fetched.revision,
-            Offer::Absent(_) => !self.source.channel.is_empty(),
-            Offer::Failed(_) => false,
-        });
-        let fetched = memory
-            .fetched
-            .clone()
-            .filter(|fetched| fetched.settings == config.settings)
-            .map(|fetched| fetched.revision);
-        let wanted = match &offer {
-            Offer::Revision(revision) => Some(revision.clone()),
-            // A fetched revision is installed also while the source is away.
-            Offer::Absent(_) | Offer::Failed(_) => fetched.clone(),
-        };
-        let is_new = |revision: &String| {
-            self.is_forced || *revision != self.status.revision || config.settings != self.status.settings
-        };
-        let Some(revision) = wanted.filter(is_new) else {
-            return self.compare_if_due(memory, config.spec, offer, None, now);
-        };
-        if self.closed_until.is_some() && fetched.as_ref() == Some(&revision) {
-            let pending = self.waiting(memory, &revision);
-            return self.compare_if_due(memory, config.spec, offer, pending, now);
-        }
-        // Whoever names another source or asks for a sync may mean to go back.
-        let may_go_back = self.is_forced || origin(&self.status.settings) != origin(&config.settings);
-        let action = Action::Run {
-            spec: config.spec.clone(),
-            work: Work::Pull {
-                revision: revision.clone(),
-                may_switch: self.closed_until.is_none(),
-                not_before: self.status.signed_at.filter(|_| !may_go_back),
-            },
-            start_at: None,
-        };
         (
-            State::Pulling {
-                config,
-                offer,
-                revision,
-            },
+            State::Polling(Config {
+                spec,
+                settings,
+                has_refused,
+            }),
             action,
         )
-    }
-
-    /// Returns a verdict if the pull has to be repeated.
-    fn record_pull(
-        &mut self,
-        memory: &mut Memory,
-        revision: &str,
-        settings: String,
-        result: Result<(Outcome, Option<String>), String>,
-    ) -> Option<SyncCondition> {
-        let short = short_revision(revision);
-        let (outcome, warnings) = match result {
-            Ok(answer) => answer,
-            Err(why) => return Some(Reason::Failed.with(format!("{short}: {why}"))),
-        };
-        let warnings = warnings.map(|warnings| format!("{short}: {warnings}"));
-        self.events.extend(warnings.map(Event::InstalledWithWarnings));
-        let revision = revision.to_owned();
-        let earlier = memory
-            .unapplied
-            .take()
-            .filter(|earlier| earlier.revision == revision);
-        match outcome {
-            Outcome::Installed(signed_at) => {
-                self.status.failure.clear();
-                self.status.signed_at = signed_at;
-            }
-            Outcome::Rejected(why) => self.status.failure = why,
-            Outcome::Upgrading(progress) => return Some(Reason::Upgrading.with(progress)),
-            Outcome::Unapplied(cause) => {
-                let sync_condition = Reason::Failed.with(format!("{short}: {cause}"));
-                memory.unapplied = Some(Unapplied {
-                    revision,
-                    cause,
-                    attempts: earlier.map_or(0, |earlier| earlier.attempts) + 1,
-                });
-                return Some(sync_condition);
-            }
-            Outcome::Fetched | Outcome::Offered(_) | Outcome::Compared { .. } => {
-                memory.fetched = Some(Fetched { revision, settings });
-                return None;
-            }
-        }
-        self.status.revision = revision;
-        self.status.settings = settings;
-        self.discards_files = true;
-        memory.fetched = None;
-        // The objects of a chart that the revision leaves as it is may still differ.
-        memory.invalidate_comparison();
-        None
-    }
-
-    /// Returns a verdict if the revision waits for the window.
-    fn waiting(&self, memory: &Memory, revision: &str) -> Option<SyncCondition> {
-        let (_, opening) = self.closed_until.as_ref().filter(|_| memory.fetched.is_some())?;
-        let revision = short_revision(revision);
-        Some(Reason::Waiting.with(format!(
-            "{revision} is fetched, and waits for the window at {opening}"
-        )))
     }
 
     /// The objects are compared also while a revision waits or is refused.
@@ -294,14 +224,20 @@ impl<'a> Reconcile<'a> {
         (State::Comparing { offer, pending }, action)
     }
 
-    /// Returns a verdict if the comparison has failed.
+    /// Returns a condition if the comparison has failed.
     fn record_comparison(
         &mut self,
         memory: &mut Memory,
         result: Result<Outcome, String>,
     ) -> Option<SyncCondition> {
         match result {
-            Ok(Outcome::Compared { drift, healed }) => {
+            Ok(Outcome::Compared {
+                drift,
+                healed,
+                pruned,
+            }) => {
+                self.events
+                    .extend((!pruned.is_empty()).then(|| Event::Pruned(pruned.join("; "))));
                 self.status.drift = drift;
                 memory.is_compared = true;
                 if !healed.is_empty() {
@@ -315,7 +251,7 @@ impl<'a> Reconcile<'a> {
         }
     }
 
-    /// The verdict of a run in which no revision is pending and no comparison has failed.
+    /// The condition of a run in which no revision is pending and no comparison has failed.
     fn sync_condition(&self, offer: Offer) -> SyncCondition {
         let installed = SyncCondition::of_status(&self.status);
         match offer {
@@ -336,20 +272,20 @@ impl<'a> Reconcile<'a> {
         {
             self.events.push(Event::SyncCondition(sync_condition.clone()));
         }
+        let fetched = memory
+            .fetched
+            .clone()
+            .map(|fetched| (fetched.revision, fetched.settings));
+        (self.status.fetched, self.status.fetched_settings) = fetched.unwrap_or_default();
         let action = Action::WriteStatus(Box::new(self.status.clone()), sync_condition);
         (State::WritingStatus { pause }, action)
     }
 
     fn requeue(&self, pause: Duration, now: Now) -> Requeue {
         match self.closed_until {
-            _ if self.source.suspend => Requeue::OnChange,
+            _ if self.suspension().is_some() => Requeue::OnChange,
             Some((opening, _)) if opening.since(now.wall) < pause => Requeue::At(opening),
             _ => Requeue::After(pause),
         }
     }
-}
-
-/// The part of the settings that determines where revisions come from.
-fn origin(settings: &str) -> &str {
-    settings.split('-').next().unwrap_or_default()
 }
