@@ -110,7 +110,7 @@ pub(crate) enum Command {
     ClusterInfo(cluster_info::ClusterInfoArgs),
     /// Show and change the client's config file
     Config(config::ConfigArgs),
-    /// Print the manifests for a Compose file, or the routes for Ingresses
+    /// Convert a Compose file, Ingresses, or the objects of Flux and Argo CD
     Convert(convert::ConvertArgs),
     /// Exclude nodes from scheduling
     Cordon(cordon::CordonArgs),

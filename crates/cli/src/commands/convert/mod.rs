@@ -1,4 +1,6 @@
-//! `skep convert`: prints the manifests for Compose files, or the routes for Ingresses.
+//! `skep convert`: prints the manifests for Compose files, the routes for Ingresses, or the Applications for other programs' objects.
+
+mod application;
 
 use std::{path::PathBuf, process::ExitCode};
 
@@ -12,6 +14,7 @@ use skep_api::{
 use skep_client::Context;
 use skep_deploy_compose::Options;
 
+use self::application::ApplicationArgs;
 use super::stack::ProjectArgs;
 use crate::{failures::Failures, manifests::FileArgs, output};
 
@@ -19,12 +22,14 @@ use crate::{failures::Failures, manifests::FileArgs, output};
 #[derive(Args, Debug)]
 #[command(after_help = "\
 The output for Compose includes the content of secrets. No cluster is needed.
-With --to gateway, the files are manifests, and what does not carry over is named on standard error.
+With --to, the files are manifests, and what does not carry over is named on standard error.
 
 Examples:
   skep convert -f compose.yaml > shop.yaml
   skep convert -f compose.yaml -f production.yaml shop | skep diff -f -
-  skep get ingresses,services -A -o yaml | skep convert --to gateway -f - > routes.yaml")]
+  skep get ingresses,services -A -o yaml | skep convert --to gateway -f - > routes.yaml
+  kubectl get applications.argoproj.io -A -o yaml | skep convert --to application -f -
+  skep convert --to application --in-place -f clusters/production")]
 pub(crate) struct ConvertArgs {
     /// Name of the stack and its namespace [default: --namespace, the file's `name`, or its directory]; or of the Gateway [default: ingress]
     #[arg(value_name = "STACK")]
@@ -34,20 +39,35 @@ pub(crate) struct ConvertArgs {
     files: Vec<PathBuf>,
     #[command(flatten)]
     project: ProjectArgs,
-    /// Turn Ingresses into a Gateway and routes
-    #[arg(long, value_name = "API", value_parser = ["gateway"], requires = "files", conflicts_with_all = ["env_file", "profile", "project_directory"])]
+    /// Turn Ingresses into a Gateway and routes, or the objects of Flux, Argo CD, Fleet and k3s into Applications
+    #[arg(long, value_name = "API", value_parser = ["gateway", "application"], requires = "files", conflicts_with_all = ["env_file", "profile", "project_directory"])]
     to: Option<String>,
+    #[command(flatten)]
+    application: ApplicationArgs,
     /// Output format
     #[arg(short, long, value_parser = ["yaml", "json"], default_value = "yaml")]
     output: String,
 }
 
-/// Prints the objects that `skep stack deploy` would apply, or those that replace the Ingresses.
+/// Prints the objects that `skep stack deploy` would apply, or those that replace the given ones.
 ///
 /// # Errors
 /// If the files cannot be read or converted.
 pub(crate) async fn run(args: ConvertArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
+    let is_application = args.to.as_deref() == Some("application");
+    ensure!(
+        is_application || args.application == ApplicationArgs::default(),
+        "--in-place, --git, --branch, --secret and --target need --to application"
+    );
+    ensure!(
+        !is_application || args.stack.is_none(),
+        "--to application takes no name: give files and directories with -f"
+    );
+    if args.application.in_place {
+        return args.application.rewrite(&args.files, ctx).await;
+    }
     let objects = match args.to {
+        Some(_) if is_application => args.application.convert(&args.files, ctx).await?,
         Some(_) => routes(&args, ctx)?,
         None => stack(&args, ctx)?,
     };
