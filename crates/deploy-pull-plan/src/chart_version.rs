@@ -18,6 +18,11 @@ pub struct ChartVersion<'a> {
 }
 
 impl<'a> ChartVersion<'a> {
+    /// True if a chart's `repository` is the URL of its package. Its one entry has no version.
+    pub fn is_package(repository: &str) -> bool {
+        repository.ends_with(".tgz") || repository.ends_with(".tar.gz")
+    }
+
     /// The versions of one chart.
     pub fn all(listing: &'a str, name: &str) -> Vec<Self> {
         let lines = listing.lines().filter(|line| line.starts_with(name));

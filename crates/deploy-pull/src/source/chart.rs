@@ -19,9 +19,7 @@ const OCI: &str = "oci://";
 /// A listing: of all charts of a Helm repository, or of the one version that a registry has for this chart.
 pub(super) async fn offer(spec: &PullSpec, chart: &ChartSource, login: Login<'_>) -> anyhow::Result<String> {
     if !chart.repository.starts_with(OCI) {
-        return ChartIndex::new(&chart.repository, login, &spec.directory)?
-            .listing()
-            .await;
+        return ChartIndex::new(chart, login, &spec.directory)?.listing().await;
     }
     let remote = login.registry();
     let image = image(chart)?;
@@ -65,7 +63,7 @@ pub(super) async fn download(
         let package = from_registry(&login.registry(), &image(chart)?.at(chosen.digest.parse()?)).await?;
         return Ok((chosen.revision(repository), package));
     }
-    let index = ChartIndex::new(repository, login, &spec.directory)?;
+    let index = ChartIndex::new(chart, login, &spec.directory)?;
     let mut listing = index.last_listing();
     if chart.digest.is_empty() || ChartVersion::choose(&listing, chart).is_err() {
         listing = index.listing().await?;

@@ -1,5 +1,5 @@
 //! The `index.yaml` of a Helm repository, reduced to a listing of [`ChartVersion`]s. The processes of a server share the listings
-//! on disk, and ask the repository only whether its index has changed.
+//! on disk, and ask the repository only whether its index has changed. The URL of a package counts as a repository with that one chart.
 
 use std::{
     collections::BTreeMap,
@@ -18,6 +18,7 @@ use http::{
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use serde_saphyr::DuplicateKeyPolicy;
+use skep_api::ChartSource;
 use skep_deploy_pull_plan::ChartVersion;
 use skep_image_registry::{Digest, digest_of};
 use skep_sys::file::{Draft, Durability, Mode};
@@ -32,6 +33,8 @@ const UNUSED_MAX: Duration = Duration::from_hours(31 * 24);
 
 pub(super) struct ChartIndex<'a> {
     repository: &'a str,
+    /// The name of the chart, if the repository is a package.
+    only: Option<&'a str>,
     login: Login<'a>,
     path: PathBuf,
 }
@@ -61,17 +64,21 @@ struct Entry {
 
 impl<'a> ChartIndex<'a> {
     /// The listings lie beside the `directory` of this process, apart for each login.
-    pub(super) fn new(repository: &'a str, login: Login<'a>, directory: &Path) -> anyhow::Result<Self> {
+    pub(super) fn new(chart: &'a ChartSource, login: Login<'a>, directory: &Path) -> anyhow::Result<Self> {
+        let repository = chart.repository.as_str();
+        let only = ChartVersion::is_package(repository).then_some(chart.name.as_str());
         let shared = directory.with_file_name(format!("skep-charts-{}", nix::unistd::geteuid()));
         super::prepare_directory(&shared)?;
         let key = json!([
             repository.trim_end_matches('/'),
+            only,
             login.password(),
             login.text("ca.crt")
         ]);
         let path = shared.join(digest_of(key.to_string().as_bytes()).hex());
         Ok(Self {
             repository,
+            only,
             login,
             path,
         })
@@ -84,7 +91,8 @@ impl<'a> ChartIndex<'a> {
 
     pub(super) async fn listing(&self) -> anyhow::Result<String> {
         let listing = self.refresh().await;
-        listing.with_context(|| format!("cannot read index.yaml of {}", self.repository))
+        let file = if self.only.is_some() { "" } else { "index.yaml of " };
+        listing.with_context(|| format!("cannot read {file}{}", self.repository))
     }
 
     /// The URL of a file that the index names.
@@ -94,7 +102,8 @@ impl<'a> ChartIndex<'a> {
 
     async fn refresh(&self) -> anyhow::Result<String> {
         let mut cached = self.cached();
-        let mut headers = vec![(ACCEPT_ENCODING, "gzip")];
+        let mut headers = Vec::from_iter(self.only.is_none().then_some((ACCEPT_ENCODING, "gzip")));
+        let url = self.url(self.only.map_or("index.yaml", |_| self.repository))?;
         headers.extend(cached.etag.as_deref().map(|etag| (IF_NONE_MATCH, etag)));
         headers.extend(
             cached
@@ -102,7 +111,7 @@ impl<'a> ChartIndex<'a> {
                 .as_deref()
                 .map(|time| (IF_MODIFIED_SINCE, time)),
         );
-        let response = web::get(self.login, self.repository, &self.url("index.yaml")?, &headers).await?;
+        let response = web::get(self.login, self.repository, &url, &headers).await?;
         if response.status() == StatusCode::NOT_MODIFIED {
             return Ok(cached.listing);
         }
@@ -113,10 +122,19 @@ impl<'a> ChartIndex<'a> {
         cached.etag = etag.filter(|_| is_settled);
         cached.last_modified = modified.filter(|_| is_settled);
         let body = web::body(response, INDEX_BYTES_MAX).await?;
-        let digest = Some(digest_of(&body));
-        if cached.digest != digest {
-            cached.listing = reduce(&decompress(body)?)?;
-            cached.digest = digest;
+        let digest = digest_of(&body);
+        if cached.digest != Some(digest) {
+            cached.listing = match self.only {
+                Some(name) => ChartVersion {
+                    name,
+                    version: "",
+                    digest: &digest.to_string(),
+                    url: &url,
+                }
+                .to_string(),
+                None => reduce(&decompress(body)?)?,
+            };
+            cached.digest = Some(digest);
         }
         self.store(&cached)?;
         Ok(cached.listing)

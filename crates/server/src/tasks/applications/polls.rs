@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use skep_deploy_pull_plan::{Outcome, PullSpec, offer_with_chart};
+use skep_deploy_pull_plan::{ChartVersion, Outcome, PullSpec, offer_with_chart};
 use skep_sys::Locked;
 use tokio::time::{Instant, timeout};
 
@@ -141,12 +141,9 @@ fn key(spec: &PullSpec) -> String {
         return digest.hex();
     }
     if let Some(chart) = source.chart.as_ref().filter(|_| !source.has_tree()) {
-        // A registry has no index of all its charts.
-        let own =
-            chart
-                .repository
-                .starts_with("oci://")
-                .then_some((&chart.name, &chart.version, &chart.digest));
+        let has_index =
+            !chart.repository.starts_with("oci://") && !ChartVersion::is_package(&chart.repository);
+        let own = (!has_index).then_some((&chart.name, &chart.version, &chart.digest));
         return hash(&(
             chart.repository.trim_end_matches('/'),
             &spec.chart_credentials,

@@ -82,6 +82,12 @@ fn a_chart_follows_its_range_and_its_values_and_is_refused_if_it_was_replaced() 
     ] {
         workstation.refuses(&format!("{add} other {flags}"), reason);
     }
+    workstation.ok(&format!(
+        "{} other --chart store",
+        add.replace("/charts", "/charts/store-1.1.0.tgz")
+    ));
+    workstation.has_maps("fixed=replaced other=1.1.0 shop=1.1.0b");
+    workstation.ok("skep app rm other");
     site.set(
         "fixed",
         &format!(r#"{{"chart": {{"digest": "sha256:{}"}}}}"#, "0".repeat(64)),
