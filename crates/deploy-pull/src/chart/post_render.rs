@@ -5,6 +5,7 @@ use std::{fs, io, path::Path};
 use serde_json::Value;
 use skep_api::{ApplicationSource, yaml};
 use skep_client::Header;
+use skep_deploy::chart::POST_RENDER_ERROR;
 use skep_deploy_bundle::ChartSettings;
 use skep_deploy_render::{Offline, Renderer};
 
@@ -16,6 +17,12 @@ use crate::source::snapshot;
 /// # Errors
 /// If the input is malformed, or the kustomization fails.
 pub async fn post_render(settings: &Path) -> anyhow::Result<String> {
+    Box::pin(apply(settings)).await.inspect_err(|error| {
+        fs::write(settings.with_file_name(POST_RENDER_ERROR), format!("{error:#}")).ok();
+    })
+}
+
+async fn apply(settings: &Path) -> anyhow::Result<String> {
     let settings: ChartSettings = serde_json::from_slice(&fs::read(settings)?)?;
     let all = yaml::chart_documents(&io::read_to_string(io::stdin())?)?;
     let is_hook = |object: &Value| Header::of(object).annotation("helm.sh/hook").is_some();

@@ -15,6 +15,8 @@ use skep_api::{Kind, names, yaml};
 use skep_client::{Context, reads::Listing, text::read_text};
 use tempfile::TempDir;
 
+pub use self::post_renderer::POST_RENDER_ERROR;
+
 /// Helm's limit.
 const RELEASE_CHARS_MAX: usize = 53;
 

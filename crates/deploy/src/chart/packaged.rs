@@ -74,7 +74,11 @@ impl Packaged {
         let unpacked = self.unpack(helm).await?;
         let served = [&api_versions(&Kind::ALL)[..], further].concat();
         let mut command = self.template(helm.command(), helm, &unpacked, &served).await?;
-        self.set_rendered(capture(&mut command).await?)?;
+        self.set_rendered(
+            capture(&mut command)
+                .await
+                .map_err(|error| unpacked.explain(error))?,
+        )?;
         // Many charts refuse to render an upgrade without the cluster's passwords.
         if let Ok(upgraded) = capture(command.arg("--is-upgrade")).await {
             self.objects.extend(yaml::chart_documents(&upgraded)?);
@@ -103,7 +107,11 @@ impl Packaged {
             .arg("--dry-run=server")
             .args(exists.then_some("--is-upgrade"));
         command.args((!helm.is_version_3().await?).then_some("--take-ownership"));
-        self.set_rendered(capture(&mut command).await?)
+        self.set_rendered(
+            capture(&mut command)
+                .await
+                .map_err(|error| unpacked.explain(error))?,
+        )
     }
 
     fn namespace(&self) -> &str {

@@ -13,6 +13,9 @@ use super::helm::Helm;
 
 const PLUGIN: &str = "skep";
 
+/// Beside the file with the settings: the post-renderer's error. Helm 4 drops the standard error of a plugin.
+pub const POST_RENDER_ERROR: &str = "error.txt";
+
 /// Writes its files into `directory`.
 pub(super) async fn add(
     command: &mut Command,

@@ -89,6 +89,12 @@ impl Unpacked {
         Ok(())
     }
 
+    /// Replaces Helm's error by that of the post-renderer, if that has failed.
+    pub(crate) fn explain(&self, error: anyhow::Error) -> anyhow::Error {
+        let cause = fs::read_to_string(self.directory.path().join(post_renderer::POST_RENDER_ERROR));
+        cause.map_or(error, |cause| anyhow::anyhow!("spec.source.kustomize: {cause}"))
+    }
+
     /// A chart of a bundle, with its values there.
     pub fn from_bundle(bundle: &Bundle, chart: &Chart) -> anyhow::Result<Self> {
         Self::new(chart, |name| Ok(bundle.file(name)?))

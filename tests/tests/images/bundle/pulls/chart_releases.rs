@@ -120,6 +120,11 @@ data: {key: '{{ required "no Secret" (lookup "v1" "Secret" "default" "https").ty
     annotate("two");
     workstation.prints(&format!("skep app sync asks; {shown}"), &["Opaque no two"]);
     workstation.prints(&format!("skep app rollback asks; {shown}"), &["Opaque no one"]);
+    site.set(
+        "asks",
+        r#"{"kustomize": {"replicas": [{"name": "mistyped", "count": 1}]}}"#,
+    );
+    workstation.refuses("skep app sync asks", "mistyped");
 }
 
 fn releases_and_objects_are_taken_over_without_new_pods(site: &Site, host: &GitHost) {
