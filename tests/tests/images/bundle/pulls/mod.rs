@@ -3,7 +3,9 @@
 mod accounts;
 mod chart_releases;
 mod chart_sources;
+mod converted;
 mod git_servers;
+mod rendering;
 mod safety;
 mod snapshots;
 
