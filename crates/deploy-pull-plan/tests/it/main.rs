@@ -1,5 +1,6 @@
 //! Tests of the decisions of a pull.
 
+mod dependencies;
 mod references;
 mod revision;
 mod step;

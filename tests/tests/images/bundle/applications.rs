@@ -318,6 +318,17 @@ fn an_editor_records_only_what_they_may_read() {
         &format!("SKEP_CONFIG=editor skep patch app shop -n shop --type merge -p '{spy}'"),
         "cannot get secret/any in kube-system",
     );
+    let quota = r#"{"spec": {"objects": [{"kind": "ResourceQuota", "namespace": "shop", "name": "all"}]}}"#;
+    let dependent = r#"{"spec": {"source": {"oci": "localhost/a:1", "serviceAccountName": "a", "dependsOn": [{"namespace": "bank", "name": "db"}]}}}"#;
+    for (patch, refusal) in [
+        (quota, "cannot change or delete resourcequota/all"),
+        (dependent, "cannot get the application bank/db"),
+    ] {
+        workstation.refuses(
+            &format!("SKEP_CONFIG=editor skep patch app shop -n shop --type merge -p '{patch}'"),
+            refusal,
+        );
+    }
     workstation.prints(
         "SKEP_CONFIG=editor skep app rm shop -n shop",
         &["configmap/a in shop deleted"],

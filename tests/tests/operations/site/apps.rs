@@ -1,7 +1,7 @@
 //! One small application in each way of installing it: a pod `db` with `$VERSION` and its data in `/data`, in a namespace of its own.
 
-/// Serves the repositories in `/mnt/git` on a machine's loopback.
-pub(super) const SERVE_GIT: &str = r"mkdir -p /run/www/cgi-bin; cd /run/www
+/// Serves the repositories in `/mnt/git` and `/mnt/charts` on a machine's loopback.
+pub(super) const SERVE_GIT: &str = r"mkdir -p /run/www/cgi-bin; cd /run/www; ln -sfn /mnt/charts charts
 printf '#!/bin/sh\nGIT_PROJECT_ROOT=/mnt/git GIT_HTTP_EXPORT_ALL=1 exec git http-backend\n' >cgi-bin/git; chmod +x cgi-bin/git
 busybox httpd -p 127.0.0.1:8000";
 
@@ -12,6 +12,8 @@ pub(super) enum Flavour {
     Bundle,
     /// Pulled from the server of [`SERVE_GIT`].
     Git,
+    /// As `Git`, by the children of a root: `root.sh`. It is not among [`Self::ALL`].
+    Root,
     /// With `./data`.
     StackPath,
     /// With a Docker volume of a given name.
@@ -47,6 +49,10 @@ impl Flavour {
         matches!(self, Self::StackPath | Self::StackDocker | Self::StackJob)
     }
 
+    pub(super) fn is_pulled(self) -> bool {
+        matches!(self, Self::Git | Self::Root)
+    }
+
     /// Commands that write the files, and change to their directory.
     pub(super) fn files(self, name: &str, release: Release) -> String {
         let write = |file: &str, text: String| {
@@ -79,6 +85,14 @@ git add .; git -c user.name=ci -c user.email=ci@example.com commit -qm next --al
 skep get namespace {name} >/dev/null 2>&1 || skep create namespace {name}
 skep app add {name} -n {name} --git http://127.0.0.1:8000/cgi-bin/git/{name}/.git --interval 24h --timeout {timeout} --wait=false
 skep app sync {name} -n {name} --timeout {timeout}"
+                ),
+                Self::Root => format!(
+                    "name={name} version={} child=db{} command='{}' timeout={}\n{}",
+                    release.version,
+                    release.renames,
+                    command(release),
+                    if release.is_broken { "30s" } else { "150s" },
+                    include_str!("root.sh")
                 ),
                 _ => format!("skep stack deploy {name} --detach=false --timeout {timeout}"),
             }

@@ -4,8 +4,11 @@ mod accounts;
 mod chart_releases;
 mod chart_sources;
 mod converted;
+mod drift;
 mod git_servers;
+mod order;
 mod rendering;
+mod roots;
 mod safety;
 mod snapshots;
 
@@ -122,6 +125,21 @@ impl Site {
         self.until(&format!("skep get app {app} {SYNCED}"), |text| {
             text.contains(part)
         });
+    }
+
+    /// Adds an application that polls the repository every second, and does not wait for it.
+    fn follow(&self, host: &GitHost, arguments: &str) {
+        self.workstation.ok(&format!(
+            "skep app add {arguments} --git {}/work/.git --secret https --interval 1s --wait=false",
+            host.https
+        ));
+    }
+
+    /// Waits until the condition `Synced` has this reason for the last commit.
+    #[track_caller]
+    fn reaches(&self, app: &str, reason: &str) {
+        let commit = self.workstation.ok("git -C work rev-parse HEAD");
+        self.reports(app, &format!("{reason}: HEAD@{}", &commit[..12]));
     }
 
     fn set(&self, app: &str, source: &str) {

@@ -35,7 +35,9 @@ fn write_repository(site: &Site, host: &GitHost, image: &str) {
     ]);
     workstation.ok("git -C work tag v1; git -C work rm -qr base");
     let chart = format!("chart: {{repository: '{url}/files/charts', name: store, secretName: https}}");
-    let shop = format!("{git}, {chart}, valuesFiles: [values.yaml], dependsOn: [{{name: built}}]");
+    let shop = format!(
+        "{git}, {chart}, valuesFiles: [values.yaml], decryptionSecretName: age, dependsOn: [{{name: built}}]"
+    );
     workstation.chart("work/group", "1.0.0", &application("shop", "edit", &shop));
     let built = format!("{git}, path: built, substituteFrom: [{{kind: ConfigMap, name: site}}]");
     site.commit(&[
@@ -52,8 +54,19 @@ fn write_repository(site: &Site, host: &GitHost, image: &str) {
             "built/kustomization.yaml",
             &format!("resources: ['{url}/work/.git//base?ref=v1']"),
         ),
-        ("values.yaml", "mark: one"),
     ]);
+    site.install("sops");
+    site.install("age-keygen");
+    workstation.ok("age-keygen -o site.agekey; skep create secret generic age --from-file=site.agekey");
+    commit_mark(site, "one");
+}
+
+fn commit_mark(site: &Site, mark: &str) {
+    site.workstation
+        .write("work/values.yaml", format!("mark: {mark}"));
+    site.workstation
+        .ok("sops encrypt -i --age $(age-keygen -y site.agekey) work/values.yaml");
+    site.commit(&[]);
 }
 
 #[tokio::test]
@@ -83,15 +96,23 @@ async fn a_dark_site_gets_what_a_connected_one_pulls() {
     office.ok(&format!(
         "skep get secret https -o yaml >objects.yaml; {create} -o site-1.bundle"
     ));
-    connected.commit(&[("values.yaml", "mark: two")]);
+    commit_mark(&connected, "two");
     office.ok(&format!("{create} --since site-1.bundle -o site-2.bundle"));
-    connected.commit(&[("values.yaml", "mark: three")]);
-    office.ok(&format!("mkdir stick; {create} -o stick/site-3.bundle"));
+    commit_mark(&connected, "three");
+    office.ok(&format!(
+        "mkdir stick; skep get secret https age -o yaml >objects.yaml; {create} -o stick/site-3.bundle"
+    ));
+    let unpacked =
+        office.ok("mkdir all; tar -xf stick/site-3.bundle -C all; find all -type f | xargs zcat -f");
+    assert!(
+        unpacked.contains("mark: ENC[") && !unpacked.contains("three") && !unpacked.contains("AGE-SECRET")
+    );
     drop((host, registry));
 
     let mut dark = Site::new(3);
     dark.cluster.add_agent(&Loopback, &Engine::shared().host(), &[]);
     dark.cluster.wait_for_node(0, "True");
+    dark.install("sops");
     let bundles = office.path("").display().to_string();
     let key = format!(
         "--key {}",
@@ -99,7 +120,7 @@ async fn a_dark_site_gets_what_a_connected_one_pulls() {
     );
     let install = |number: u32| format!("skep bundle install {key} {bundles}/site-{number}.bundle");
     dark.workstation
-        .ok(&format!("{ACCOUNTS}; skep image settings --offline"));
+        .ok(&format!("{ACCOUNTS}; skep image settings --offline; skep create secret generic age --from-file={bundles}/site.agekey"));
     dark.workstation.refuses(
         &format!("{} --timeout 15s", install(1)),
         "there is no ConfigMap site in default",

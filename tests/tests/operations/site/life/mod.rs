@@ -67,6 +67,29 @@ fn stacks_keep_their_rows_through_each_daily_command() {
     assert!(violations.is_empty(), "{script}\n{violations:#?}");
 }
 
+#[test]
+#[ignore = "a slice of the soak"]
+fn a_root_keeps_its_rows_through_renames_failures_and_restores() {
+    use Operation as Op;
+    let git = Flavour::ALL.iter().position(|flavour| *flavour == Flavour::Git);
+    let operations = [
+        Op::Install,
+        Op::BackUp,
+        Op::Rename,
+        Op::Restore,
+        Op::BreakAndRollBack,
+        Op::CutPower,
+        Op::Update,
+        Op::RemoveAndRestore,
+    ];
+    let (violations, script) = live(&operations.map(|operation| Step {
+        operation,
+        choices: [git.unwrap(), 1],
+        killed_after: None,
+    }));
+    assert!(violations.is_empty(), "{script}\n{violations:#?}");
+}
+
 /// Begins with the program that `SKEP_RELEASED` names, if any.
 #[test]
 fn recent_kinds_and_fields_outlast_upgrades_drains_and_restores() {

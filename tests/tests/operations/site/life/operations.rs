@@ -83,9 +83,11 @@ impl Operation {
         app.state == AppState::Serving
             && match self {
                 Self::Update | Self::BreakAndRollBack => !app.is_frozen,
-                Self::Rename => !app.is_frozen && matches!(app.flavour, Flavour::Bundle | Flavour::Git),
+                Self::Rename => {
+                    !app.is_frozen && matches!(app.flavour, Flavour::Bundle | Flavour::Git | Flavour::Root)
+                }
                 Self::PauseRollouts | Self::Expand => {
-                    has_plain_claim && app.flavour != Flavour::Git && !app.is_frozen
+                    has_plain_claim && !app.flavour.is_pulled() && !app.is_frozen
                 }
                 Self::Retain | Self::Move | Self::DeleteClaimInUse => has_plain_claim,
                 Self::OperateStack | Self::UpdateImage => app.flavour.is_stack(),
@@ -133,7 +135,10 @@ impl Life {
         } else {
             &Flavour::ALL
         };
-        let flavour = flavours[step.choices[0] % flavours.len()];
+        let flavour = match flavours[step.choices[0] % flavours.len()] {
+            Flavour::Git if step.choices[1] % 2 == 1 => Flavour::Root,
+            flavour => flavour,
+        };
         let app = App {
             flavour,
             release,
@@ -155,7 +160,7 @@ impl Life {
         if self.expect_success(&self.run_step(step, &flavour.install(name, release))) {
             self.app(name).release = release;
             self.commits
-                .extend((flavour == Flavour::Git).then(|| (name.to_owned(), release)));
+                .extend(flavour.is_pulled().then(|| (name.to_owned(), release)));
         } else {
             self.remove(name);
         }
@@ -244,7 +249,7 @@ impl Life {
         self.check();
         let undone = self.run(&match flavour {
             Flavour::Manifest => format!("skep rollout undo deployment/db0 -n {name}"),
-            Flavour::Git => flavour.install(name, before),
+            Flavour::Git | Flavour::Root => flavour.install(name, before),
             Flavour::Chart => format!("helm rollback db -n {name}"),
             _ => format!("skep app rollback {name} -n {name}"),
         });

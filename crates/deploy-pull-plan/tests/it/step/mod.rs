@@ -1,15 +1,16 @@
 //! Each state of a reconcile, as a transcript of its actions and events. A warning ends with `!`.
 
+mod waits;
+
 use std::{
-    collections::BTreeMap,
-    path::PathBuf,
     sync::Arc,
     time::{Duration, Instant},
 };
 
 use skep_api::{Application, ApplicationSource, Condition, ConditionStatus, ReleaseWindow, Time};
 use skep_deploy_pull_plan::{
-    Action, Memory, Now, Observation, Outcome, PullSpec, Reconcile, Requeue, SiteReport, Work,
+    Action, Memory, Now, Observation, Outcome, PullSpec, PullWork, Reconcile, Requeue, SiteReport,
+    SyncCondition, Work,
 };
 
 #[derive(Default)]
@@ -18,6 +19,13 @@ struct Site {
     source: ApplicationSource,
     memory: Memory,
     is_misconfigured: bool,
+    /// Stands for the settings.
+    values: u32,
+    /// The answer about its dependencies.
+    unmet: Option<SyncCondition>,
+    /// True to stop the next pull.
+    has_successor: bool,
+    last_pull: Option<PullWork>,
     /// Of the last poll.
     report: SiteReport,
     /// Of the last poll.
@@ -27,7 +35,7 @@ struct Site {
 impl Site {
     fn synced() -> Self {
         let mut site = Self::default();
-        site.reconcile(Ok("v1"), &[Outcome::Installed(None), compared(&[], &[])]);
+        site.reconcile(Ok("v1"), &[Outcome::Installed(None, None), compared(&[], &[])]);
         site
     }
 
@@ -44,19 +52,18 @@ impl Site {
         if self.is_misconfigured {
             return Observation::Misconfigured("no Secret".to_owned());
         }
+        let rejection = self.app.status.source.clone().unwrap_or_default().failure;
         let spec = PullSpec {
-            namespace: String::new(),
-            name: String::new(),
             source: self.source.clone(),
-            credentials: BTreeMap::new(),
-            values: None,
-            report: Some(SiteReport::default()),
-            directory: PathBuf::new(),
-            work: None,
+            report: Some(SiteReport {
+                rejection,
+                ..SiteReport::default()
+            }),
+            ..PullSpec::default()
         };
         Observation::Configured {
             spec: Box::new(spec),
-            settings: "origin-rest".to_owned(),
+            settings: format!("origin-{}", self.values),
         }
     }
 
@@ -66,6 +73,7 @@ impl Site {
             wall: Time::from_secs(86_400),
             monotonic: Instant::now(),
         };
+        self.app.spec.source = Some(self.source.clone());
         let app = self.app.clone();
         let mut reconcile = Reconcile::new(&app, &self.source, now.wall);
         let mut outcomes = outcomes.iter().map(|outcome| (outcome.clone(), None));
@@ -89,8 +97,13 @@ impl Site {
                         ended: now.monotonic,
                     }
                 }
+                Action::CheckDependencies(_) => Observation::Dependencies(self.unmet.clone()),
+                Action::Run { .. } if std::mem::take(&mut self.has_successor) => Observation::Superseded,
                 Action::Run { work, .. } => {
                     lines.push(describe(&work));
+                    if let Work::Pull(pull) = work {
+                        self.last_pull = Some(pull);
+                    }
                     Observation::Ran(outcomes.next().ok_or_else(|| "killed".to_owned()))
                 }
                 Action::WriteStatus(status, sync_condition) => {
@@ -119,12 +132,9 @@ impl Site {
 
 fn describe(work: &Work) -> String {
     match work {
-        Work::Pull {
-            revision,
-            may_switch: true,
-            ..
-        } => format!("install {revision}"),
-        Work::Pull { revision, .. } => format!("fetch {revision}"),
+        Work::Pull(pull) if pull.may_switch => format!("install {}", pull.revision),
+        Work::Pull(pull) => format!("fetch {}", pull.revision),
+        Work::ChangeValues => "change values".to_owned(),
         Work::Compare { self_heal: true } => "heal".to_owned(),
         Work::Compare { self_heal: false } => "compare".to_owned(),
     }
@@ -133,6 +143,7 @@ fn describe(work: &Work) -> String {
 fn compared(drift: &[&str], healed: &[&str]) -> Outcome {
     Outcome::Compared {
         drift: drift.iter().copied().map(str::to_owned).collect(),
+        pruned: Vec::new(),
         healed: healed.iter().copied().map(str::to_owned).collect(),
     }
 }
@@ -155,7 +166,7 @@ fn a_misconfigured_source_is_retried_without_a_poll() {
 fn a_new_revision_is_installed_and_compared() {
     let mut site = Site::default();
     assert_eq!(
-        site.reconcile(Ok("v1"), &[Outcome::Installed(None), compared(&[], &[])]),
+        site.reconcile(Ok("v1"), &[Outcome::Installed(None, None), compared(&[], &[])]),
         "poll, install v1, discard, compare, Synced, 180s"
     );
 }
@@ -209,7 +220,7 @@ fn a_fetched_revision_is_installed_while_the_source_is_away() {
     site.reconcile(Ok("v2"), &[Outcome::Fetched]);
     site.source.window = None;
     assert_eq!(
-        site.reconcile(Err("down"), &[Outcome::Installed(None), compared(&[], &[])]),
+        site.reconcile(Err("down"), &[Outcome::Installed(None, None), compared(&[], &[])]),
         "poll, install v2, discard, compare, Unreachable!, 5s"
     );
 }
@@ -234,7 +245,7 @@ fn a_sync_overrides_the_window_once() {
         .annotations
         .insert(ApplicationSource::SYNC.to_owned(), "1".to_owned());
     assert_eq!(
-        site.reconcile(Ok("v1"), &[Outcome::Installed(None), compared(&[], &[])]),
+        site.reconcile(Ok("v1"), &[Outcome::Installed(None, None), compared(&[], &[])]),
         "poll, install v1, discard, heal, 180s"
     );
     assert_eq!(site.reconcile(Ok("v1"), &[]), "poll, window in 60s");
@@ -267,7 +278,7 @@ fn the_last_revision_is_installed_again_after_a_failed_one() {
     let mut site = Site::synced();
     assert_eq!(site.reconcile(Ok("v2"), &[]), "poll, install v2, Failed!, 5s");
     assert_eq!(
-        site.reconcile(Ok("v1"), &[Outcome::Installed(None), compared(&[], &[])]),
+        site.reconcile(Ok("v1"), &[Outcome::Installed(None, None), compared(&[], &[])]),
         "poll, install v1, discard, compare, Synced, 180s"
     );
 }

@@ -1,0 +1,114 @@
+//! Revisions that wait for dependencies, waves or a window, and those that are given up.
+
+use skep_api::{ApplicationReference, ApplicationRelease, ReleasePhase, Time};
+use skep_deploy_pull_plan::{Memory, Outcome, Reason};
+
+use super::{Site, compared};
+
+fn installed() -> [Outcome; 2] {
+    [Outcome::Installed(None, None), compared(&[], &[])]
+}
+
+#[test]
+fn a_revision_waits_for_its_dependencies_without_a_process() {
+    let mut site = Site::synced();
+    site.source.depends_on = vec![ApplicationReference::default()];
+    site.unmet = Some(Reason::DependencyNotReady.with("db"));
+    assert_eq!(site.reconcile(Ok("v1"), &[]), "poll, 180s");
+    assert_eq!(site.reconcile(Ok("v2"), &[]), "poll, DependencyNotReady, 180s");
+    site.unmet = None;
+    assert_eq!(
+        site.reconcile(Ok("v2"), &installed()),
+        "poll, install v2, discard, compare, Synced, 180s"
+    );
+}
+
+#[test]
+fn a_release_that_has_begun_its_waves_needs_neither_window_nor_link() {
+    let mut site = Site::synced();
+    site.close_window();
+    site.app
+        .metadata
+        .annotations
+        .insert("skep.io/sync".to_owned(), "1".to_owned());
+    site.reconcile(Ok("v2"), &[Outcome::Progressing("wave 0".to_owned())]);
+    site.app.spec.releases.push(ApplicationRelease::default());
+    site.memory = Memory::default();
+    assert_eq!(
+        site.reconcile(Err("down"), &installed()),
+        "poll, install v2, discard, compare, Unreachable!, 5s"
+    );
+}
+
+#[test]
+fn a_fetched_revision_outlasts_a_restart_and_a_new_leader_fetches_it_too() {
+    let mut site = Site::synced();
+    site.close_window();
+    site.reconcile(Ok("v2"), &[Outcome::Fetched]);
+    site.memory = Memory::default();
+    assert_eq!(
+        site.reconcile(Ok("v2"), &[Outcome::Fetched, compared(&[], &[])]),
+        "poll, fetch v2, compare, window in 60s"
+    );
+    site.memory = Memory::default();
+    site.source.window = None;
+    assert_eq!(
+        site.reconcile(Err("down"), &installed()),
+        "poll, install v2, discard, compare, Unreachable!, 5s"
+    );
+    assert_eq!(site.app.status.source.unwrap().fetched, "");
+}
+
+#[test]
+fn a_stopped_pull_is_followed_at_once_also_by_the_revision_before_it() {
+    let mut site = Site::synced();
+    site.has_successor = true;
+    assert_eq!(site.reconcile(Ok("v2"), &[]), "poll, Progressing, 0ns");
+    assert_eq!(
+        site.reconcile(Ok("v1"), &installed()),
+        "poll, install v1, discard, compare, Synced, 180s"
+    );
+    assert!(site.last_pull.unwrap().supersedes);
+}
+
+#[test]
+fn new_values_of_a_site_do_not_bring_a_rejected_bundle_back() {
+    let mut site = Site::synced();
+    site.app.spec.releases.push(ApplicationRelease {
+        phase: ReleasePhase::Deployed,
+        ..ApplicationRelease::default()
+    });
+    site.reconcile(
+        Ok("v2"),
+        &[Outcome::Rejected("no".to_owned()), compared(&[], &[])],
+    );
+    site.values += 1;
+    assert_eq!(
+        site.reconcile(Ok("v2"), &installed()),
+        "poll, change values, discard, compare, 180s"
+    );
+    assert_eq!(site.reconcile(Ok("v2"), &[]), "poll, 180s");
+    assert_eq!(site.report.rejection, "no");
+}
+
+#[test]
+fn a_higher_minor_version_may_be_older_than_a_hotfix_but_not_than_its_base() {
+    let mut site = Site::default();
+    let tags = [
+        ("1.0.0", 10),
+        ("1.0.1", 30),
+        ("1.0.2", 40),
+        ("1.1.0", 20),
+        ("1.0.3", 50),
+    ];
+    let limits = tags.map(|(tag, signed_at)| {
+        let outcome = Outcome::Installed(Some(Time::from_millis(signed_at)), None);
+        site.reconcile(Ok(&format!("refs/tags/v{tag}@1a")), &[outcome]);
+        site.last_pull
+            .take()
+            .unwrap()
+            .not_before
+            .map_or(0, Time::as_millis)
+    });
+    assert_eq!(limits, [0, 10, 30, 11, 20]);
+}
