@@ -2,6 +2,7 @@
 
 use anyhow::{Context as _, ensure};
 use serde_json::{Value, json};
+use skep_deploy_render::values::merge;
 
 use crate::{
     Notes,
@@ -84,7 +85,7 @@ impl Converter<'_> {
             if json::take(&mut target, "doNotDeploy") == Some(json!(true)) {
                 target["paused"] = true.into();
             }
-            json::merge(&mut draft.spec, target);
+            merge(&mut draft.spec, target);
         } else if !targets.is_empty() {
             let names = Vec::from_iter(targets.iter().map(|one| text(&one["name"]))).join(", ");
             draft.notes.add(

@@ -1,12 +1,8 @@
 //! Reads and writes documents by paths with dots. No shape of a document is an error here: validation names those.
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, bail};
 use serde_json::{Value, json};
-use skep_api::yaml;
-
-/// Helm allows more, but nobody means it.
-const INDEX_MAX: usize = 1000;
-const DEPTH_MAX: usize = 30;
+use skep_deploy_render::values;
 
 pub(crate) fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
@@ -77,62 +73,15 @@ pub(crate) fn list(value: &mut Value) -> &mut Vec<Value> {
     value.as_array_mut().expect("it is a list")
 }
 
-/// As Helm merges values files: `null` stays.
-pub(crate) fn merge(base: &mut Value, over: Value) {
-    match over {
-        Value::Object(fields) if base.is_object() => {
-            for (key, value) in fields {
-                merge(field(base, &key), value);
-            }
-        }
-        over => *base = over,
-    }
-}
-
-/// Merges the text of a values file.
-pub(crate) fn merge_text(values: &mut Value, text: &str) -> anyhow::Result<()> {
-    for document in yaml::documents(text)? {
-        ensure!(document.is_object(), "should be a mapping of values");
-        merge(values, document);
-    }
-    Ok(())
-}
-
 /// As Helm's `--set KEY=TEXT`, or `--set-string`.
-pub(crate) fn assign(values: &mut Value, key: &str, text: &str, is_string: bool) -> anyhow::Result<()> {
-    ensure!(
-        key.matches(['.', '[']).count() <= DEPTH_MAX,
-        "{key}: is more than {DEPTH_MAX} deep"
-    );
-    let mut target = values;
-    for part in key.replace("\\.", "\0").split('.') {
-        let mut pieces = part.split('[');
-        target = field(target, &pieces.next().unwrap_or_default().replace('\0', "."));
-        for index in pieces {
-            let index = index
-                .trim_end_matches(']')
-                .parse()
-                .ok()
-                .filter(|index| *index <= INDEX_MAX);
-            let index: usize =
-                index.with_context(|| format!("{key}: an index is a number up to {INDEX_MAX}"))?;
-            let list = list(target);
-            list.resize(list.len().max(index + 1), Value::Null);
-            target = &mut list[index];
-        }
-    }
-    let typed = |text: &str| match (text.to_lowercase().as_str(), text.parse::<i64>()) {
-        _ if is_string => json!(text.replace("\\,", ",")),
-        ("null", _) => Value::Null,
-        (word @ ("true" | "false"), _) => json!(word == "true"),
-        (_, Ok(number)) if text == "0" || !text.starts_with('0') => json!(number),
-        _ => json!(text.replace("\\,", ",")),
+pub(crate) fn assign(all: &mut Value, key: &str, text: &str, is_string: bool) -> anyhow::Result<()> {
+    let is_list = text.starts_with('{') && text.ends_with('}');
+    let quote = if (is_string && !is_list) || text.starts_with(['"', '\'']) {
+        "'"
+    } else {
+        ""
     };
-    *target = match text.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')) {
-        Some(list) => list.split(',').map(typed).collect(),
-        None => typed(text),
-    };
-    Ok(())
+    values::set(all, key, &format!("{quote}{text}{quote}")).with_context(|| key.to_owned())
 }
 
 /// The path of `name` in `directory`, from the root of the repository and without dots.

@@ -2,6 +2,7 @@
 
 use anyhow::Context as _;
 use serde_json::{Value, json};
+use skep_deploy_render::values::{merge, parse};
 
 use crate::{
     converter::Converter,
@@ -47,9 +48,11 @@ impl Converter<'_> {
 fn take_values(spec: &mut Value, values: &mut Value) -> anyhow::Result<Vec<Value>> {
     let [content, object, secrets] =
         ["valuesContent", "values", "valuesSecrets"].map(|field| json::take(spec, field).unwrap_or_default());
-    json::merge_text(values, text(&content)).context("spec.valuesContent")?;
+    if !content.is_null() {
+        merge(values, parse("spec.valuesContent", text(&content))?);
+    }
     if !object.is_null() {
-        json::merge(values, object);
+        merge(values, object);
     }
     let entries = items(&secrets).iter().flat_map(|secret| {
         let keys = items(&secret["keys"]).iter();

@@ -7,12 +7,14 @@ pub mod files;
 mod ignore;
 pub mod kustomize;
 mod overlay;
-mod program;
+pub mod program;
 mod remote;
 mod renderer;
+pub mod scratch;
 mod sops;
 mod source_type;
 mod stage;
+pub mod values;
 mod variables;
 
 pub use self::{
@@ -20,5 +22,5 @@ pub use self::{
     remote::{NotFetched, Offline, Remote},
     renderer::Renderer,
     sops::refuse_encrypted,
-    source_type::source_type,
+    source_type::{COMPOSE_FILES, source_type},
 };

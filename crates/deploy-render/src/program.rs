@@ -29,8 +29,8 @@ pub fn block_on<T: Send>(render: impl AsyncFnOnce() -> anyhow::Result<T> + Send)
     })
 }
 
-/// Relative entries of `PATH` are skipped: they could lead into the source.
-pub(crate) fn find(name: &str) -> Option<PathBuf> {
+/// Searches `PATH`. Relative entries are skipped: they could lead into the source.
+pub fn find(name: &str) -> Option<PathBuf> {
     env::split_paths(&env::var_os("PATH")?)
         .map(|directory| directory.join(name))
         .find(|path| path.is_absolute() && path.is_file())

@@ -7,7 +7,8 @@ use skep_api::{ApplicationSource, SourceType};
 
 use crate::files::{KUSTOMIZATIONS, has};
 
-const COMPOSE_FILES: [&str; 4] = [
+/// In their order of preference.
+pub const COMPOSE_FILES: [&str; 4] = [
     "compose.yaml",
     "compose.yml",
     "docker-compose.yml",

@@ -163,8 +163,8 @@ impl Converter<'_> {
 fn values(draft: &mut Draft<'_>) -> anyhow::Result<()> {
     let mut values = json::take(&mut draft.source, "helm.values").unwrap_or_default();
     let written = draft.take_text("source.helm.values");
-    if values.is_null() {
-        json::merge_text(&mut values, &written).context("spec.source.helm.values")?;
+    if values.is_null() && !written.is_empty() {
+        values = skep_deploy_render::values::parse("spec.source.helm.values", &written)?;
     }
     for parameter in items(&draft.take("source.helm.parameters")) {
         let name = text(&parameter["name"]);

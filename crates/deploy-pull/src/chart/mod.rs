@@ -2,7 +2,6 @@
 
 mod dependencies;
 pub(crate) mod post_render;
-mod target_path;
 mod values;
 
 use skep_deploy::chart::{helm::Helm, packaged::Packaged};

@@ -1,12 +1,13 @@
 //! The values of a source's chart. Later ones win: `valuesFiles`, `valuesFrom`, `values`, `targetPath`, `valuesSecretName`.
 
-use anyhow::{Context as _, ensure};
-use serde_json::{Value, json};
-use skep_api::{HelmOptions, yaml};
+use anyhow::Context as _;
+use serde_json::json;
+use skep_api::HelmOptions;
 use skep_deploy_pull_plan::PullSpec;
-use skep_deploy_render::{Renderer, refuse_encrypted};
-
-use super::target_path;
+use skep_deploy_render::{
+    Renderer, refuse_encrypted,
+    values::{merge, parse, set},
+};
 
 /// The contents of the files for Helm.
 pub(super) async fn files(
@@ -50,7 +51,7 @@ pub(super) async fn files(
         }
         for (reference, text) in single {
             let path = &reference.target_path;
-            target_path::set(&mut merged, path, text).with_context(|| format!("the targetPath {path}"))?;
+            set(&mut merged, path, text).with_context(|| format!("the targetPath {path}"))?;
         }
         texts.push(("spec.source.helm.valuesFrom".to_owned(), merged.to_string()));
     }
@@ -67,26 +68,4 @@ pub(super) async fn files(
         }
     }
     Ok(texts.into_iter().map(|(_, text)| text.into_bytes()).collect())
-}
-
-/// Helm's own error would name a temporary copy.
-fn parse(origin: &str, text: &str) -> anyhow::Result<Value> {
-    let mut values = json!({});
-    for document in yaml::chart_documents(text).with_context(|| origin.to_owned())? {
-        ensure!(document.is_object(), "{origin} must be a mapping of values");
-        merge(&mut values, document);
-    }
-    Ok(values)
-}
-
-/// Unlike a merge patch, this keeps `null`, which removes a default of the chart.
-fn merge(values: &mut Value, later: Value) {
-    match (values, later) {
-        (Value::Object(fields), Value::Object(later)) => {
-            for (key, value) in later {
-                merge(fields.entry(key).or_insert(Value::Null), value);
-            }
-        }
-        (values, later) => *values = later,
-    }
 }

@@ -7,12 +7,13 @@ use serde_json::Value;
 use skep_api::yaml::{self, Dialect};
 
 use super::{
-    Place, Stage, charts, is_reserved, private_directory,
+    Place, Stage, charts, is_reserved,
     references::{self, Fields, Reference},
 };
 use crate::{
     files::{self, KUSTOMIZATIONS},
     remote::{GitBase, is_http},
+    scratch::private_directory,
 };
 
 /// The target of an entry of `resources`.
@@ -125,7 +126,7 @@ impl Stage<'_> {
     async fn fetch(&mut self, base: GitBase) -> anyhow::Result<Place> {
         let key = (base.url, base.reference);
         if !self.trees.contains_key(&key) {
-            let directory = private_directory(&std::env::temp_dir())?;
+            let directory = private_directory()?;
             let root = directory.path().join("tree");
             std::fs::create_dir(&root)?;
             self.remote.git(&key.0, &key.1, &root).await?;

@@ -9,8 +9,7 @@ mod references;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fs::{self, Permissions},
-    os::unix::fs::PermissionsExt,
+    fs,
     path::{Path, PathBuf},
 };
 
@@ -23,7 +22,7 @@ use tokio::process::Command;
 use crate::{
     Remote,
     files::{self, KUSTOMIZATIONS},
-    kustomize, overlay,
+    kustomize, overlay, scratch,
     sops::Sops,
 };
 
@@ -97,14 +96,15 @@ impl Place {
 impl<'a> Stage<'a> {
     /// With keys, the stage lies in memory where the machine allows that: a killed process leaves its files behind.
     pub(crate) fn new(remote: &'a dyn Remote, sops: Sops<'a>) -> anyhow::Result<Self> {
-        let in_memory = (!sops.keys.is_empty()).then(|| private_directory(Path::new("/dev/shm")));
+        let directory = if sops.keys.is_empty() {
+            scratch::private_directory()?
+        } else {
+            scratch::directory_in_memory()?
+        };
         Ok(Self {
             remote,
             sops,
-            directory: match in_memory {
-                Some(Ok(directory)) => directory,
-                _ => private_directory(&std::env::temp_dir())?,
-            },
+            directory,
             staged: BTreeSet::new(),
             stack: Vec::new(),
             trees: BTreeMap::new(),
@@ -307,16 +307,4 @@ fn read_kustomization(place: &Place, name: &str) -> anyhow::Result<Map<String, V
 fn is_reserved(path: &Path) -> bool {
     path.iter()
         .any(|name| name.as_encoded_bytes().starts_with(RESERVED.as_bytes()))
-}
-
-/// Its path is canonical.
-fn private_directory(parent: &Path) -> anyhow::Result<TempDir> {
-    let mut builder = tempfile::Builder::new();
-    builder
-        .prefix("skep-render-")
-        .permissions(Permissions::from_mode(0o700));
-    let created = parent
-        .canonicalize()
-        .and_then(|parent| builder.tempdir_in(parent));
-    created.with_context(|| format!("cannot create a directory in {}", parent.display()))
 }

@@ -7,13 +7,11 @@ mod post_renderer;
 pub(crate) mod revision;
 pub mod unpacked;
 
-use std::{fs::Permissions, os::unix::fs::PermissionsExt};
-
 use anyhow::{Context as _, bail, ensure};
 use serde_json::Value;
 use skep_api::{Kind, names, yaml};
 use skep_client::{Context, reads::Listing, text::read_text};
-use tempfile::TempDir;
+pub use skep_deploy_render::scratch::private_directory;
 
 pub use self::post_renderer::POST_RENDER_ERROR;
 
@@ -47,14 +45,6 @@ fn check_release(name: &str) -> anyhow::Result<()> {
         "the release name {name:?} has more than {RELEASE_CHARS_MAX} characters"
     );
     Ok(())
-}
-
-/// Values often hold passwords.
-pub fn private_directory() -> anyhow::Result<TempDir> {
-    let directory = tempfile::Builder::new()
-        .permissions(Permissions::from_mode(0o700))
-        .tempdir();
-    directory.context("cannot create a temporary directory")
 }
 
 /// A values file in UTF-8. Its syntax is checked here, because Helm's error would name a temporary copy.

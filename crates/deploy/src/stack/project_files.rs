@@ -9,14 +9,7 @@ use std::{
 
 use anyhow::{Context as _, bail, ensure};
 use skep_deploy_compose::{FILE_BYTES_MAX, Source, Variables};
-
-/// In their order of preference.
-pub const DEFAULT_FILES: [&str; 4] = [
-    "compose.yaml",
-    "compose.yml",
-    "docker-compose.yml",
-    "docker-compose.yaml",
-];
+pub use skep_deploy_render::COMPOSE_FILES as DEFAULT_FILES;
 
 /// In their order of preference, whichever default file there is.
 pub(super) const OVERRIDE_FILES: [&str; 4] = [

@@ -14,6 +14,7 @@ use serde_json::Value;
 use skep_api::Time;
 use skep_client::Context;
 use skep_deploy_bundle::{Builder, Bundle, MANIFESTS, Release, SigningKey, Tool, ToolFile, Trust};
+use skep_deploy_render::program;
 use skep_image_registry::Platform;
 
 pub use self::{
@@ -183,9 +184,9 @@ impl Options {
     fn add_sources(&mut self, sources: &Sources) -> anyhow::Result<()> {
         self.images.archive.insert(0, sources.layout.clone());
         self.images.image.push(sources.snapshot.clone());
-        self.helm = self.or_default(&self.helm, Tool::Helm, sources::on_path("helm"))?;
-        self.kustomize = self.or_default(&self.kustomize, Tool::Kustomize, sources::on_path("kustomize"))?;
-        let sops = sources::on_path("sops").filter(|_| sources.decrypts);
+        self.helm = self.or_default(&self.helm, Tool::Helm, program::find("helm"))?;
+        self.kustomize = self.or_default(&self.kustomize, Tool::Kustomize, program::find("kustomize"))?;
+        let sops = program::find("sops").filter(|_| sources.decrypts);
         self.sops = self.or_default(&self.sops, Tool::Sops, sops)?;
         ensure!(
             !sources.decrypts || self.no_programs || !self.sops.is_empty(),

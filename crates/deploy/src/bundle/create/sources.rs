@@ -1,6 +1,6 @@
 //! [`Sources`]: the repositories and charts that the Applications of a bundle pull.
 
-use std::{env, path::PathBuf};
+use std::path::PathBuf;
 
 use serde_json::Value;
 use skep_image_registry::Reference;
@@ -19,11 +19,4 @@ pub struct Sources {
     pub decrypts: bool,
     /// Holds the layout.
     pub scratch: TempDir,
-}
-
-pub(super) fn on_path(program: &str) -> Option<PathBuf> {
-    let directories = env::var_os("PATH")?;
-    env::split_paths(&directories)
-        .map(|directory| directory.join(program))
-        .find(|path| path.is_file())
 }

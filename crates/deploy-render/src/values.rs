@@ -1,14 +1,43 @@
-//! Sets one value as Flux's `targetPath` does: like Helm's `--set`, or like `--set-string` for a text in quotes. The flags themselves
-//! would show a password to all users of the machine.
+//! Reads, merges and sets a chart's values as Helm does. Helm's own `--set` would show a password to all users of the machine.
 
 use anyhow::{Context as _, ensure};
 use serde_json::{Value, json};
+use skep_api::yaml;
 
 /// Helm's limits.
 const INDEX_MAX: usize = 65_536;
 const DEPTH_MAX: usize = 30;
 
-pub(super) fn set(values: &mut Value, path: &str, text: &str) -> anyhow::Result<()> {
+/// Reads a values file.
+///
+/// # Errors
+/// Names `origin`; Helm's own error would name a temporary copy.
+pub fn parse(origin: &str, text: &str) -> anyhow::Result<Value> {
+    let mut values = json!({});
+    for document in yaml::chart_documents(text).with_context(|| origin.to_owned())? {
+        ensure!(document.is_object(), "{origin} must be a mapping of values");
+        merge(&mut values, document);
+    }
+    Ok(values)
+}
+
+/// Unlike a merge patch, this keeps `null`, which removes a default of the chart.
+pub fn merge(values: &mut Value, later: Value) {
+    match (values, later) {
+        (Value::Object(fields), Value::Object(later)) => {
+            for (key, value) in later {
+                merge(fields.entry(key).or_insert(Value::Null), value);
+            }
+        }
+        (values, later) => *values = later,
+    }
+}
+
+/// As Flux's `targetPath`: like `--set`, or like `--set-string` for a text in quotes.
+///
+/// # Errors
+/// If the path is malformed.
+pub fn set(values: &mut Value, path: &str, text: &str) -> anyhow::Result<()> {
     ensure!(
         path.matches(['.', '[']).count() <= DEPTH_MAX,
         "it has more than {DEPTH_MAX} levels"
