@@ -16,6 +16,9 @@ use crate::{frame, reporter::QuietReporter, source, work::work_in_cluster};
 /// For this process and for each that it starts.
 const PROCESSOR_SECONDS_MAX: u64 = 120;
 
+/// In the spec's directory.
+const TEMPORARY: &str = "temporary";
+
 /// Carries out the [`PullSpec`] on standard input, and returns the [`PullResponse`] as JSON for standard output. This takes over the process:
 /// it sets resource limits and the working directory, and kills the process group when standard input ends.
 ///
@@ -32,7 +35,10 @@ pub async fn run() -> anyhow::Result<String> {
             outcome: Outcome::Offered(offer),
             warnings: Vec::new(),
         }),
-        Some((work, access)) => redacted_work(&spec, work, access).await,
+        Some((work, access)) => {
+            let _temporary = temporary_directory(&spec)?;
+            redacted_work(&spec, work, access).await
+        }
     };
     fs::remove_file(spec.directory.join("config")).ok();
     fs::remove_dir_all(spec.directory.join("home")).ok();
@@ -40,6 +46,17 @@ pub async fn run() -> anyhow::Result<String> {
     fs::remove_dir(spec.directory.join("tree")).ok();
     fs::remove_dir(&spec.directory).ok();
     Ok(serde_json::to_string(&response?)?)
+}
+
+/// Takes all temporary files, so that the next run removes those of a process that was killed: a chart's values may be decrypted.
+fn temporary_directory(spec: &PullSpec) -> anyhow::Result<tempfile::TempDir> {
+    fs::remove_dir_all(spec.directory.join(TEMPORARY)).ok();
+    let directory = tempfile::Builder::new()
+        .prefix(TEMPORARY)
+        .rand_bytes(0)
+        .tempdir_in(&spec.directory)?;
+    tempfile::env::override_temp_dir(directory.path()).ok();
+    Ok(directory)
 }
 
 fn limit(spec: &PullSpec) -> anyhow::Result<()> {
