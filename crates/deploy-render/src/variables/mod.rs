@@ -105,3 +105,33 @@ fn typed(text: String) -> Value {
     let value = parsed.and_then(|mut documents| Some(documents.pop()?.get_mut("value")?.take()));
     value.unwrap_or_else(|| text.into())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The file has the variables, and then each text with the result of Flux's package `envsubst` in its strict mode, on the text
+    /// as `sigs.k8s.io/yaml` writes and reads it.
+    #[test]
+    fn expressions_give_the_values_that_flux_gives() {
+        let mut lines = include_str!("recorded.jsonl").lines();
+        let values = serde_json::from_str(lines.next().unwrap()).unwrap();
+        for line in lines {
+            let (mut value, expected): (Value, Value) = serde_json::from_str(line).unwrap();
+            let result = Variables::new(&values, false).substitute(&mut value);
+            assert_eq!(result.map_or("error".into(), |()| value), expected, "{line}");
+        }
+    }
+
+    #[test]
+    fn an_object_can_opt_out() {
+        for field in ["labels", "annotations"] {
+            let mut object =
+                serde_json::json!({ "metadata": { field: { OPT_OUT: "disabled" } }, "script": "$$ ${1}" });
+            Variables::new(&BTreeMap::new(), false)
+                .substitute(&mut object)
+                .unwrap();
+            assert_eq!(object["script"], "$$ ${1}");
+        }
+    }
+}
