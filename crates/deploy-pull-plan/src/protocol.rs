@@ -69,6 +69,8 @@ pub struct PullWork {
     pub not_before: Option<Time>,
     /// True for a sync, which also applies the content of the deployed or the rejected release.
     pub is_forced: bool,
+    /// True if somebody has changed the location or the path since the last revision: the path may be of another type.
+    pub has_new_origin: bool,
     /// True if the last pull was stopped for this one, before it could roll its release back.
     pub supersedes: bool,
 }

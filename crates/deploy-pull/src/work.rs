@@ -118,7 +118,7 @@ async fn pull(ctx: &Context, spec: &PullSpec, work: &PullWork, app: Application)
         title,
     };
     let installed = match &fetched {
-        Fetched::Tree(root, _) => pull.tree(root, may_switch).await.map(Some),
+        Fetched::Tree(root, _) => pull.tree(root, work).await.map(Some),
         Fetched::Bundles(chain) => pull.bundles(chain, may_switch).await.map(|()| None),
     };
     match installed {

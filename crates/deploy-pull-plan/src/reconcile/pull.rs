@@ -94,15 +94,15 @@ impl Reconcile<'_> {
 
     pub(super) fn pull(&self, memory: &mut Memory, candidate: Candidate) -> Transition {
         let has_begun = self.has_begun(memory);
+        let is_other_origin = origin(&self.status.settings) != origin(&candidate.config.settings);
         // Whoever names another source or asks for a sync may mean to go back.
-        let may_go_back = self.is_forced
-            || has_begun
-            || origin(&self.status.settings) != origin(&candidate.config.settings);
+        let may_go_back = self.is_forced || has_begun || is_other_origin;
         let work = PullWork {
             revision: candidate.revision.clone(),
             may_switch: self.closed_until.is_none() || has_begun,
             not_before: replay::not_before(&self.status, &candidate.revision).filter(|_| !may_go_back),
             is_forced: self.is_forced,
+            has_new_origin: is_other_origin && !self.status.settings.is_empty(),
             supersedes: mem::take(&mut memory.has_superseded),
         };
         let action = run(&candidate, Work::Pull(work));

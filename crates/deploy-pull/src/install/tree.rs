@@ -12,6 +12,7 @@ use skep_deploy::{
     stack::{self, DeployOptions, Survey, project::load_confined},
 };
 use skep_deploy_compose::Options;
+use skep_deploy_pull_plan::PullWork;
 use skep_deploy_render::{NotFetched, Offline, Remote, Renderer, block_on, refuse_encrypted, source_type};
 
 use super::Pull;
@@ -71,12 +72,17 @@ impl Siblings for Checkout<'_> {
 
 impl Pull<'_> {
     /// Without `may_switch`, it only renders: a fault shows before the window opens.
-    pub(crate) async fn tree(&self, root: &Path, may_switch: bool) -> anyhow::Result<SourceType> {
+    pub(crate) async fn tree(&self, root: &Path, work: &PullWork) -> anyhow::Result<SourceType> {
+        let may_switch = work.may_switch;
         // Messages then name files as the repository does.
         std::env::set_current_dir(root)?;
         let source = &self.spec.source;
         let path = path_of(source);
-        let kind = type_of(root, source, &self.app)?;
+        let kind = if work.has_new_origin {
+            source_type(root, source, None)?
+        } else {
+            type_of(root, source, &self.app)?
+        };
         let content = match kind {
             SourceType::Helm => Box::pin(self.chart(root)).await?,
             SourceType::Compose => return self.compose(&path, root, may_switch).await.map(|()| kind),
@@ -224,11 +230,15 @@ fn path_of(source: &ApplicationSource) -> PathBuf {
 fn type_of(root: &Path, source: &ApplicationSource, app: &Application) -> anyhow::Result<SourceType> {
     let status = app.status.source.as_ref();
     let stored = status.and_then(|status| status.r#type);
-    let has_pulled = status.is_some_and(|status| !status.revision.is_empty());
-    let Some(deployed) = app.spec.deployed().filter(|_| stored.is_none() && has_pulled) else {
+    let is_pulled = |title: &str| title.starts_with("git ") || title.starts_with("oci ");
+    let Some(deployed) = app
+        .spec
+        .deployed()
+        .filter(|release| stored.is_none() && is_pulled(&release.source))
+    else {
         return source_type(root, source, stored);
     };
-    // Before format 21 no type was stored, and the record does not distinguish manifests from a kustomization.
+    // No type is stored after a restore, or before format 21. The record does not distinguish manifests from a kustomization.
     let after = |earlier| source_type(root, source, Some(earlier));
     if deployed.method == ReleaseMethod::Stack {
         after(SourceType::Compose)

@@ -44,7 +44,7 @@ fn a_repository_of_flux_is_rewritten_and_its_root_takes_the_release_over() {
     workstation.ok("git -C work checkout -q -b patched HEAD~2");
     site.commit(&[(
         "sources/kustomization.yaml",
-        "{resources: [charts.yaml], patches: [{target: {kind: HelmRepository}, patch: '[{op: add, path: /spec/interval, value: 9m}]'}]}",
+        "{resources: [charts.yaml], patches: [{target: {kind: HelmRepository}, patch: '- {op: add, path: /spec/interval, value: 9m}'}]}",
     )]);
     workstation.refuses(REWRITE, r#"spec.source.interval should be "9m""#);
 }

@@ -152,6 +152,8 @@ fn a_directory_takes_kustomizations_an_overlay_and_variables_and_keeps_its_type(
     workstation.has_maps("x-a=2 x-b-built=${SITE}");
     site.set("shop", r#"{"type": "Kustomize", "directory": null}"#);
     site.gets_maps("x-a=2");
+    site.set("shop", r#"{"path": "more", "type": null, "kustomize": null}"#);
+    site.gets_maps("c=1");
 }
 
 #[test]
