@@ -103,10 +103,15 @@ fn describe_cycle(app: &Application, cycle: &[ObjectKey]) -> String {
     names.join(" -> ")
 }
 
-/// True if both follow the same reference of one repository, or the same artifact.
+/// True if both follow the same reference of one repository, the same artifact, or the snapshots of one bundle.
 fn shares_revisions(app: &Application, other: &Application) -> bool {
     let sources = app.spec.source.as_ref().zip(other.spec.source.as_ref());
     sources.is_some_and(|(own, other)| {
+        if !own.snapshot.is_empty() && !other.snapshot.is_empty() {
+            // The parent of the other may not have handed the new snapshot down yet.
+            let installed = app.status.source.as_ref().map(|status| &status.revision);
+            return other.snapshot == own.snapshot || Some(&other.snapshot) == installed;
+        }
         own.has_tree()
             && own.git == other.git
             && own.oci == other.oci
