@@ -327,6 +327,10 @@ impl<'a> Record<'a> {
             for name in old.as_object().into_iter().flat_map(|old| old.keys()) {
                 fields[name] = fields[name].take();
             }
+            // The patch would remove each `null` among a chart's values.
+            if spec.source == before.source {
+                fields.as_object_mut().and_then(|fields| fields.remove("source"));
+            }
             document["spec"] = skep_api::merge::merge_patch(&document["spec"], &fields);
             Ok(())
         };
