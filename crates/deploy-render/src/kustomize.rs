@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail};
 use serde_json::Value;
-use skep_api::yaml;
+use skep_api::{Object, yaml};
 use skep_deploy_kustomize::BuildError;
 use tokio::process::Command;
 
@@ -67,12 +67,22 @@ pub(crate) async fn fall_back(
     }
 }
 
+/// kustomize gives its namespace to the cluster-wide kinds that it does not know, such as ClusterIssuer. Kubernetes ignores that.
+pub(crate) fn drop_stray_namespace(object: &mut Value) {
+    if Object::kind_of(object).is_ok_and(|kind| !kind.namespaced())
+        && let Some(Value::Object(metadata)) = object.get_mut("metadata")
+    {
+        metadata.remove("namespace");
+    }
+}
+
 /// Each document alone, as the parser's limits are meant for one file.
 fn parse(output: &str) -> anyhow::Result<Vec<Value>> {
     let mut objects = Vec::new();
     for document in files::split_documents(output) {
         objects.extend(yaml::documents(document).context("the output of kustomize")?);
     }
+    objects.iter_mut().for_each(drop_stray_namespace);
     Ok(objects)
 }
 
@@ -97,5 +107,21 @@ fn cause(errors: &str) -> String {
     match text.len().checked_sub(MESSAGE_BYTES_MAX) {
         Some(excess) => text[starts.find(|at| *at >= excess).unwrap_or(0)..].to_owned(),
         None => text.to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_namespaced_kind_keeps_the_namespace_that_kustomize_sets() {
+        let has_namespace = ["Issuer", "ClusterIssuer"].map(|kind| {
+            let output = format!(
+                "apiVersion: cert-manager.io/v1\nkind: {kind}\nmetadata: {{name: a, namespace: b}}\n"
+            );
+            parse(&output).unwrap()[0]["metadata"]["namespace"].is_string()
+        });
+        assert_eq!(has_namespace, [true, false]);
     }
 }

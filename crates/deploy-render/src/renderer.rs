@@ -7,11 +7,12 @@ use std::{
 
 use anyhow::{Context as _, bail, ensure};
 use serde_json::Value;
-use skep_api::{ApplicationSource, Object, SourceType, yaml};
+use skep_api::{ApplicationSource, SourceType, yaml};
 
 use crate::{
     Remote, directory,
     files::{self, KUSTOMIZATIONS, object_name, text},
+    kustomize::drop_stray_namespace,
     sops::{self, Sops},
     source_type::is_compose_file,
     stage::{Place, Stage},
@@ -206,15 +207,10 @@ impl<'a> Renderer<'a> {
         self.substitute(object)?;
         let target = &self.source.target_namespace;
         let stated = &object["metadata"]["namespace"];
-        if !target.is_empty()
-            && (stated.is_null() || stated == "")
-            && object["metadata"].is_object()
-            && Object::kind_of(object)
-                .ok()
-                .is_none_or(skep_api::Kind::namespaced)
-        {
+        if !target.is_empty() && (stated.is_null() || stated == "") && object["metadata"].is_object() {
             object["metadata"]["namespace"] = target.as_str().into();
         }
+        drop_stray_namespace(object);
         Ok(())
     }
 
