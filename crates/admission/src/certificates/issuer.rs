@@ -4,6 +4,7 @@ use skep_api::{
     AcmeIssuer, CaIssuer, Certificate, ClusterIssuer, IngressClass, Issuer, IssuerSpec, IssuerStatus, Kind,
     Object, ObjectKey, ObjectMeta, Secret,
 };
+use skep_net_gateway::{GatewayKind, check_class};
 use skep_state::State;
 
 /// The name of the ClusterIssuer that every cluster has.
@@ -124,10 +125,8 @@ impl<'a> AnyIssuer<'a> {
 
     /// Why skep cannot do what it asks for.
     pub fn problem(self, state: &State) -> Option<String> {
-        self.spec()
-            .acme
-            .as_ref()
-            .and_then(|acme| foreign_class(state, acme))
+        let acme = self.spec().acme.as_ref()?;
+        foreign_class(state, acme).or_else(|| foreign_gateway(state, acme, &self.meta().namespace))
     }
 }
 
@@ -155,4 +154,22 @@ fn foreign_class(state: &State, acme: &AcmeIssuer) -> Option<String> {
     Some(format!(
         "a solver names the IngressClass {class}, which another program serves: skep answers ACME servers itself, so leave the class out"
     ))
+}
+
+/// Another program's Gateway is to answer the ACME server.
+fn foreign_gateway(state: &State, acme: &AcmeIssuer, own_namespace: &str) -> Option<String> {
+    let solvers = acme.solvers.iter();
+    let routes = solvers.filter_map(|solver| solver.http01.as_ref()?.gateway_http_route.as_ref());
+    routes.flat_map(|route| &route.parent_refs).find_map(|parent| {
+        let namespace = Some(parent.namespace.as_str()).filter(|name| !name.is_empty());
+        let key = ObjectKey::new(namespace.unwrap_or(own_namespace), &parent.name);
+        let gateway = GatewayKind::Gateway.named(key).get(state)?;
+        let class = GatewayKind::GatewayClass.named(ObjectKey::cluster(gateway.text("spec.gatewayClassName")));
+        check_class(class.get(state)?).is_none().then(|| {
+            format!(
+                "a solver names the Gateway {}, which another program serves: give it the class `skep`, or use a dns01 solver",
+                parent.name
+            )
+        })
+    })
 }

@@ -18,13 +18,15 @@ pub(super) enum Foreign {
 /// Fields that Kubernetes servers write into objects.
 const SERVER_WRITTEN: &[(&str, &[&str])] = &[("ObjectMeta", &["selfLink", "clusterName", "initializers"])];
 
-/// About things that skep does without: helper pods that cert-manager starts, and the parts of a claim that are the same in every
+/// About things that skep does without: helper pods and routes that cert-manager makes, and the parts of a claim that are the same in every
 /// template.
 const POINTLESS: &[(&str, &[&str])] = &[
     (
         "AcmeHttp01Ingress",
         &["serviceType", "podTemplate", "ingressTemplate"],
     ),
+    ("AcmeHttp01Gateway", &["serviceType", "podTemplate", "labels"]),
+    ("AcmeGatewayReference", &["group", "kind", "sectionName", "port"]),
     ("AcmeExternalAccountBinding", &["keyAlgorithm"]),
     ("PersistentVolumeClaimTemplate", &["apiVersion", "kind", "status"]),
 ];
@@ -82,7 +84,6 @@ const NOT_IMPLEMENTED: &[(&str, &[&str])] = &[
             "webhook",
         ],
     ),
-    ("AcmeHttp01", &["gatewayHTTPRoute"]),
     (
         "CaIssuer",
         &["crlDistributionPoints", "ocspServers", "issuingCertificateURLs"],

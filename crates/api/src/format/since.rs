@@ -255,6 +255,7 @@ pub(super) const SINCE: &[(u32, &[&str])] = &[
     (
         21,
         &[
+            "AcmeHttp01.gatewayHTTPRoute",
             "ApplicationSource.chart",
             "ApplicationSource.decryptionSecretName",
             "ApplicationSource.dependsOn",

@@ -128,6 +128,31 @@ pub struct AcmeHttp01 {
     /// Settings of the ingress that answers.
     #[serde(skip_serializing_if = "is_default")]
     pub ingress: Option<AcmeHttp01Ingress>,
+    /// The Gateways at which the ACME server's requests arrive.
+    #[serde(rename = "gatewayHTTPRoute", skip_serializing_if = "is_default")]
+    pub gateway_http_route: Option<AcmeHttp01Gateway>,
+}
+
+/// The Gateways that answer an ACME server. They need no route for it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default, rename_all = "camelCase")]
+pub struct AcmeHttp01Gateway {
+    /// Gateways that skep serves.
+    #[serde(skip_serializing_if = "is_default")]
+    pub parent_refs: Vec<AcmeGatewayReference>,
+}
+
+/// Names a Gateway.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default, rename_all = "camelCase")]
+pub struct AcmeGatewayReference {
+    /// The name of the Gateway.
+    pub name: String,
+    /// Its namespace; that of the certificate by default.
+    #[serde(skip_serializing_if = "is_default")]
+    pub namespace: String,
 }
 
 /// Settings of the ingress that answers an ACME server.

@@ -102,6 +102,12 @@ fn solver(solver: &AcmeSolver, path: &Path<'_>, errors: &mut Errors) {
         (Some(_), Some(_)) => return errors.invalid(path, "has http01 and dns01; write a solver for each"),
     };
     let Some(ingress) = &http01.ingress else { return };
+    if http01.gateway_http_route.is_some() {
+        errors.invalid(
+            &path.field("http01"),
+            "has ingress and gatewayHTTPRoute; write a solver for each",
+        );
+    }
     let named = [
         ingress.class.is_some(),
         ingress.ingress_class_name.is_some(),

@@ -3,7 +3,7 @@
 use serde_json::Value;
 use skep_admission::privileges::{Request, check};
 use skep_api::{Node, NodeAddress, NodeAddressType, NodeIngress, Object, ObjectKey, admit::Validation, yaml};
-use skep_controllers::status_warnings;
+use skep_controllers::{certificates::AnyIssuer, status_warnings};
 use skep_net_gateway::GatewayKind;
 use skep_test_kit::{namespace, service};
 
@@ -226,4 +226,42 @@ fn a_gateway_needs_the_privileges_of_its_service() {
     };
     assert!(is_allowed(false, 8080) && is_allowed(true, 22));
     assert!(!is_allowed(false, 22) && !is_allowed(true, 7443));
+}
+
+#[test]
+fn an_issuer_cannot_solve_through_the_gateway_of_another_controller() {
+    let mut sim = cluster(HTTP);
+    add(
+        &mut sim,
+        "GatewayClass",
+        "name: envoy",
+        "controllerName: example.com/envoy",
+    );
+    let spec = format!("gatewayClassName: envoy, listeners: [{HTTP}]");
+    add(&mut sim, "Gateway", "name: front, namespace: other", &spec);
+    for (parent, is_foreign) in [
+        ("name: front, kind: Gateway, sectionName: http", false),
+        ("name: later", false),
+        ("name: front, namespace: other", true),
+    ] {
+        let text = format!(
+            "
+apiVersion: cert-manager.io/v1
+kind: Issuer
+metadata: {{name: acme, namespace: default}}
+spec:
+  acme:
+    server: https://acme.test/directory
+    privateKeySecretRef: {{name: account}}
+    solvers: [{{http01: {{gatewayHTTPRoute: {{parentRefs: [{{{parent}}}]}}}}}}]"
+        );
+        let decoded = sim
+            .state
+            .decode(yaml::documents(&text).unwrap().remove(0), Validation::Strict);
+        let Object::Issuer(issuer) = decoded.unwrap().object else {
+            unreachable!()
+        };
+        let problem = AnyIssuer::Local(&issuer).problem(&sim.state);
+        assert_eq!(problem.is_some(), is_foreign, "{parent}: {problem:?}");
+    }
 }

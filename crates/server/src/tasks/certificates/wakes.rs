@@ -7,6 +7,7 @@ use std::{
 
 use skep_api::{Certificate, ClusterIssuer, Issuer, Kind, Object, ObjectKey, Resource};
 use skep_controllers::certificates::AnyIssuer;
+use skep_net_gateway::GatewayKind;
 use skep_state::{State, StateEvent};
 use skep_sys::Locked;
 
@@ -75,7 +76,7 @@ impl Woken {
                     self.wake_for_tsig_key(state, &event.key);
                 }
             }
-            Kind::IngressClass => {
+            kind if kind == Kind::IngressClass || (is_changed && is_gateway_or_class(kind)) => {
                 for (kind, issuer) in issuers(state) {
                     if issuer.spec().acme.is_some() {
                         self.wake(kind, issuer.meta().key(), false);
@@ -131,6 +132,13 @@ impl Woken {
             self.wake(Kind::Certificate, certificate.key(), is_changed);
         }
     }
+}
+
+fn is_gateway_or_class(kind: Kind) -> bool {
+    matches!(
+        GatewayKind::of(kind),
+        Some(GatewayKind::Gateway | GatewayKind::GatewayClass)
+    )
 }
 
 fn labels(object: Option<&Object>) -> Option<&BTreeMap<String, String>> {
