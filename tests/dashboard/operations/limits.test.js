@@ -147,6 +147,7 @@ it("fails a deployment that another has replaced while it waited", async () => {
   const { phase, output } = await stuck;
   assert.equal(phase, "Failed");
   assert.match(output, /release 2 of replaced has begun meanwhile/);
+  assert.doesNotMatch(output, /is up/);
 });
 
 it("runs three actions of a user at a time, each once and under its own uid, until they are cancelled", async () => {

@@ -166,7 +166,7 @@ impl Deploy<'_> {
         };
         let outcome: anyhow::Result<()> = outcome.await;
         if outcome.as_ref().is_err_and(is_transient) || record.number().is_none() {
-            return outcome;
+            return outcome.and_then(|()| self.report_success());
         }
         record.end(outcome.as_ref().err()).await?;
         let back = InstallOptions {
@@ -181,7 +181,7 @@ impl Deploy<'_> {
         };
         match outcome {
             Err(failure) if options.roll_back => Err(app::recover(&record, failure, &back).await),
-            outcome => outcome,
+            outcome => outcome.and_then(|()| self.report_success()),
         }
     }
 
@@ -230,6 +230,15 @@ impl Deploy<'_> {
             let entries = Vec::from_iter(wanted.iter().map(|item| entry(&item.id)));
             crate::rollout::until_steady(ctx, &entries, timeout).await?;
         }
-        options.report(ctx, &format!("stack {stack} is up"))
+        Ok(())
+    }
+
+    /// Only after the record has ended: another deployment may have replaced this one.
+    fn report_success(&self) -> anyhow::Result<()> {
+        if self.options.dry_run || self.options.wait.is_none() {
+            return Ok(());
+        }
+        self.options
+            .report(self.ctx, &format!("stack {} is up", self.stack))
     }
 }
