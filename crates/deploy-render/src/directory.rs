@@ -18,6 +18,8 @@ use crate::{
 const ALTERNATIVES_MAX: usize = 256;
 
 /// Files and directories, sorted, without ignored ones and hidden ones such as `.github`. `top` lies in `root`.
+///
+/// Jsonnet is left out beside manifests, which may be its output, and refused without any.
 pub(crate) fn entries(root: &Path, top: &Path, options: &DirectoryOptions) -> anyhow::Result<Vec<PathBuf>> {
     let include = patterns(&options.include).context("spec.source.directory.include")?;
     let exclude = patterns(&options.exclude).context("spec.source.directory.exclude")?;
@@ -28,6 +30,15 @@ pub(crate) fn entries(root: &Path, top: &Path, options: &DirectoryOptions) -> an
         let fits = |pattern: &Pattern| pattern.matches_path(&name);
         (include.is_empty() || include.iter().any(fits)) && !exclude.iter().any(fits)
     });
+    let is_jsonnet = |path: &PathBuf| !path.is_dir() && has_extension(path, &["jsonnet"]);
+    if let Some(first) = found.iter().min() {
+        ensure!(
+            !found.iter().all(is_jsonnet),
+            "{} is Jsonnet, which skep does not evaluate: commit its output as YAML or JSON, or use Argo CD",
+            first.strip_prefix(root)?.display()
+        );
+    }
+    found.retain(|path| !is_jsonnet(path));
     // By bytes: the order is part of a release's digest.
     found.sort_by(|a, b| a.as_os_str().cmp(b.as_os_str()));
     Ok(found)
@@ -39,8 +50,8 @@ fn search(root: &Path, top: &Path, recurse: bool) -> anyhow::Result<Vec<PathBuf>
     let mut ignored = Ignored::new(root);
     while let Some(path) = pending.pop() {
         if !path.is_dir() {
-            let is_manifest =
-                has_extension(&path, &["json", "yaml", "yml"]) && !is_named(&path, &KUSTOMIZATIONS);
+            let is_manifest = has_extension(&path, &["json", "jsonnet", "yaml", "yml"])
+                && !is_named(&path, &KUSTOMIZATIONS);
             found.extend(is_manifest.then_some(path));
             continue;
         }

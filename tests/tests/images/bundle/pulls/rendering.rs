@@ -130,6 +130,7 @@ fn a_directory_takes_kustomizations_an_overlay_and_variables_and_keeps_its_type(
         ("built/b.yaml", &map("b", "$${SITE}")),
         ("built/unlisted.yaml", &map("unlisted", "1")),
         ("more/c.yaml", &map("c", "1")),
+        ("lib/main.jsonnet", "local a = 1; {}"),
     ]);
     workstation.ok(&add(&host, ""));
     workstation.has_maps("a=${SITE} b-built=$${SITE} c=1");
@@ -154,6 +155,8 @@ fn a_directory_takes_kustomizations_an_overlay_and_variables_and_keeps_its_type(
     site.gets_maps("x-a=2");
     site.set("shop", r#"{"path": "more", "type": null, "kustomize": null}"#);
     site.gets_maps("c=1");
+    site.set("shop", r#"{"path": "lib"}"#);
+    site.reports("shop", "lib/main.jsonnet is Jsonnet");
 }
 
 #[test]
