@@ -22,6 +22,7 @@ pub struct Repository {
     /// The URL of the remote `origin`, without a login.
     pub(crate) origin: Option<String>,
     pub(crate) directories: BTreeSet<String>,
+    files: Vec<String>,
     /// The YAML files, except links.
     pub(crate) texts: BTreeMap<String, String>,
 }
@@ -47,6 +48,7 @@ impl Repository {
             repository
                 .directories
                 .extend(file.match_indices('/').map(|(at, _)| file[..at].to_owned()));
+            repository.files.push(file.to_owned());
             let path = repository.root.join(file);
             if (file.ends_with(".yaml") || file.ends_with(".yml") || is_kustomization(file))
                 && !path.is_symlink()
@@ -79,6 +81,16 @@ impl Repository {
 
     pub(crate) async fn is_clean(&self) -> anyhow::Result<bool> {
         Ok(git(&self.root, "status --porcelain").await?.is_empty())
+    }
+
+    /// The paths of the files, by their names from `directory`.
+    pub(crate) fn files_below(&self, directory: &str) -> BTreeMap<&str, &str> {
+        let prefix = format!("{directory}/");
+        let prefix = prefix.trim_start_matches('/');
+        self.files
+            .iter()
+            .filter_map(|file| Some((file.strip_prefix(prefix)?, file.as_str())))
+            .collect()
     }
 
     /// Those that can be parsed.

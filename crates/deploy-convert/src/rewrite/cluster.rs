@@ -3,7 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
-use skep_api::{ApplicationSource, FromValue as _, SourceType};
+use skep_api::{
+    ApplicationSource, FieldError, FromValue as _, Reason, SourceType,
+    admit::{self, Validation},
+    custom::Catalog,
+    format,
+};
 use skep_deploy_render::{NotFetched, Offline, Renderer, source_type};
 
 use super::Rewritten;
@@ -95,6 +100,21 @@ impl Cluster {
             }
         }
         self.note_missing(&mut outcome.notes);
+        self.note_refused(&mut outcome.notes);
+    }
+
+    fn note_refused(&self, notes: &mut Notes) {
+        let mut catalog = Catalog::default();
+        catalog.add_bundled(format::NEWEST);
+        let objects = self.objects.values().flatten().flatten();
+        for object in objects.filter(|object| !is_application(object)) {
+            for error in unsupported(&catalog, object) {
+                notes.add(
+                    &json::title(object),
+                    format!("skep refuses this object, and with it its application: {error}"),
+                );
+            }
+        }
     }
 
     /// The logins, keys and dependencies that the repository does not bring.
@@ -165,6 +185,26 @@ pub(super) async fn objects(repository: &Repository, application: &Value) -> any
     Renderer::preview(&repository.root, &source, namespace, &Offline)
         .manifests(kind)
         .await
+}
+
+/// The version or the fields that skep lacks, if it has the kind. Values are not judged, as they may be variables or encrypted.
+fn unsupported(catalog: &Catalog, object: &Value) -> Vec<FieldError> {
+    let (group, _) = text(&object["apiVersion"]).split_once('/').unwrap_or_default();
+    if !catalog
+        .kinds()
+        .any(|kind| kind.group() == group && object["kind"] == kind.as_str())
+    {
+        return Vec::new();
+    }
+    let mut judged = object.clone();
+    json::take(&mut judged, "sops");
+    let mut errors = admit::decode_in(catalog, judged, None, Validation::Strict)
+        .err()
+        .unwrap_or_default();
+    errors.retain(|error| {
+        error.field == "apiVersion" || matches!(error.reason, Reason::NotImplemented | Reason::Unknown)
+    });
+    errors
 }
 
 fn compare_objects(converter: &Converter<'_>, old: &[Value], new: &[Value], errors: &mut Notes) {

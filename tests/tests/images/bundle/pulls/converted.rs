@@ -47,6 +47,23 @@ fn a_repository_of_flux_is_rewritten_and_its_root_takes_the_release_over() {
         "{resources: [charts.yaml], patches: [{target: {kind: HelmRepository}, patch: '- {op: add, path: /spec/interval, value: 9m}'}]}",
     )]);
     workstation.refuses(REWRITE, r#"spec.source.interval should be "9m""#);
+
+    workstation.ok("git -C work reset -q --hard HEAD~; git -C work clean -qfd");
+    site.commit(&[(
+        "clusters/north/issuer.yaml",
+        "{apiVersion: cert-manager.io/v1, kind: ClusterIssuer, metadata: {name: public}, spec: {acme: {solvers: [{dns01: {cloudflare: {email: a@example.com}}}]}}}",
+    ), (
+        "clusters/north/route.yaml",
+        "{apiVersion: gateway.networking.k8s.io/v1alpha2, kind: TCPRoute, metadata: {name: ssh}}",
+    )]);
+    workstation.prints(
+        REWRITE,
+        &[
+            "dns01.cloudflare: is not implemented",
+            "(ClusterIssuer public)",
+            "write `apiVersion: gateway.networking.k8s.io/v1`",
+        ],
+    );
 }
 
 #[test]
@@ -69,10 +86,10 @@ fn the_objects_of_argo_cd_k3s_and_fleet_become_applications_that_install() {
         host.https
     );
     workstation.prints(
-        &format!("{convert} -f work/argo,work/k3s.yaml,work/fleet >all.yaml; skep apply -f all.yaml"),
+        &format!("{convert} -f work/argo,work/k3s.yaml,work/fleet,work/raw/fleet.yaml >all.yaml; skep apply -f all.yaml"),
         &["the sync option Replace=true does not carry over (Application shop)"],
     );
     site.set("shop", r#"{"chart": {"secretName": "https"}}"#);
-    site.gets_maps("fleet=all/north// k3s=chart/config/set/ plain=top shop=file/text/parameter/");
+    site.gets_maps("fleet=all/north// k3s=chart/config/set/ plain=top raw-a=merged raw-b=small shop=file/text/parameter/");
     assert_eq!(workstation.ok(UID), uid);
 }

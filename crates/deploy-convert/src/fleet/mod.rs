@@ -1,5 +1,7 @@
 //! Fleet's `fleet.yaml`, which describes the directory that it lies in.
 
+mod overlays;
+
 use anyhow::{Context as _, ensure};
 use serde_json::{Value, json};
 use skep_deploy_render::values::merge;
@@ -55,7 +57,9 @@ impl Converter<'_> {
             draft.set_text("path", &overlay);
         } else {
             draft.set_text("path", directory);
-            draft.set("directory.exclude", self.excluded(directory));
+            let mut excluded = overlays::convert(self.repository, &mut draft, directory)?;
+            excluded.extend(self.nested_bundles(directory));
+            draft.set("directory.exclude", format!("{{{}}}", excluded.join(",")));
         }
         if draft.source["chart"].is_null() || !draft.source["valuesFiles"].is_null() {
             self.follow_own(&mut draft.source)?;
@@ -176,18 +180,13 @@ impl Converter<'_> {
         Ok(())
     }
 
-    /// Fleet's overlays, and the directories with a `fleet.yaml` of their own.
-    fn excluded(&self, directory: &str) -> String {
-        let prefix = format!("{directory}/");
-        let others = self.repository.texts.keys().filter(|file| is_fleet_file(file));
-        let below = others.filter_map(|file| {
-            Some(
-                file.strip_prefix(prefix.trim_start_matches('/'))?
-                    .rsplit_once('/')?
-                    .0,
-            )
-        });
-        format!("{{{}}}/*", Vec::from_iter(below.chain(["overlays"])).join(","))
+    /// The patterns of the subdirectories with a `fleet.yaml` of their own.
+    fn nested_bundles(&self, directory: &str) -> Vec<String> {
+        let names = self.repository.files_below(directory).into_keys();
+        names
+            .filter(|name| is_fleet_file(name) && name.contains('/'))
+            .map(|name| format!("{}/*", json::split(name).0))
+            .collect()
     }
 }
 
