@@ -94,17 +94,16 @@ impl Task for Pulls {
 
     async fn reconcile(&self, (_, key): (Kind, ObjectKey)) -> Result<Requeue, Failure> {
         // A parent that removes its child holds a slot, and waits for the child to report its stop.
-        let is_pulled = self
+        let waits = self
             .puller
             .replica
             .view()
             .get::<Application>(&key)
             .and_then(process::active_source)
-            .is_some();
-        let _slot = if is_pulled {
-            Some(self.slots.take(&key.namespace).await)
-        } else {
-            None
+            .map(slots::waits_for_others);
+        let _slot = match waits {
+            Some(waits) => self.slots.take(&key.namespace, waits).await,
+            None => Vec::new(),
         };
         Box::pin(self.reconcile_application(key)).await
     }
