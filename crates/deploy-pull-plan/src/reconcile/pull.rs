@@ -100,7 +100,8 @@ impl Reconcile<'_> {
         let work = PullWork {
             revision: candidate.revision.clone(),
             may_switch: self.closed_until.is_none() || has_begun,
-            not_before: replay::not_before(&self.status, &candidate.revision).filter(|_| !may_go_back),
+            not_before: replay::not_before(&self.status, &self.app.spec.releases, &candidate.revision)
+                .filter(|_| !may_go_back),
             is_forced: self.is_forced,
             has_new_origin: is_other_origin && !self.status.settings.is_empty(),
             supersedes: mem::take(&mut memory.has_superseded),
@@ -162,9 +163,9 @@ impl Reconcile<'_> {
         };
         match outcome {
             Outcome::Installed(signed_at, r#type) => {
+                replay::record(&mut self.status, revision, signed_at);
                 self.status.failure.clear();
                 self.status.r#type = r#type;
-                replay::record(&mut self.status, revision, signed_at);
             }
             Outcome::Rejected(why) => self.status.failure = why,
             Outcome::Upgrading(progress) => return Some(Reason::Upgrading.with(progress)),

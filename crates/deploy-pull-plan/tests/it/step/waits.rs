@@ -101,14 +101,44 @@ fn a_higher_minor_version_may_be_older_than_a_hotfix_but_not_than_its_base() {
         ("1.1.0", 20),
         ("1.0.3", 50),
     ];
-    let limits = tags.map(|(tag, signed_at)| {
-        let outcome = Outcome::Installed(Some(Time::from_millis(signed_at)), None);
-        site.reconcile(Ok(&format!("refs/tags/v{tag}@1a")), &[outcome]);
-        site.last_pull
-            .take()
-            .unwrap()
-            .not_before
-            .map_or(0, Time::as_millis)
-    });
+    let limits = tags.map(|(tag, signed_at)| install_tag(&mut site, &format!("{tag}@1a"), signed_at));
     assert_eq!(limits, [0, 10, 30, 11, 20]);
+}
+
+#[test]
+fn a_superseded_commit_does_not_return_under_a_higher_tag() {
+    let mut site = Site::default();
+    let commit = "b".repeat(40);
+    install_tag(&mut site, "1.0.0@1a", 10);
+    install_tag(&mut site, &format!("1.0.1@{commit}"), 30);
+    install_tag(&mut site, "1.0.2@3c", 40);
+    site.app.spec.releases.push(ApplicationRelease {
+        source: format!("git v1.0.1@{}", &commit[..12]),
+        phase: ReleasePhase::Superseded,
+        ..ApplicationRelease::default()
+    });
+    assert_eq!(install_tag(&mut site, &format!("1.1.0@{commit}"), 30), 40);
+}
+
+#[test]
+fn a_rejected_tag_does_not_carry_an_old_limit_into_its_series() {
+    let mut site = Site::default();
+    install_tag(&mut site, "1.0.0@1a", 10);
+    site.reconcile(
+        Ok("refs/tags/v1.1.0@2b"),
+        &[Outcome::Rejected("unsigned".to_owned())],
+    );
+    install_tag(&mut site, "1.1.1@3c", 50);
+    assert_eq!(install_tag(&mut site, "1.2.0@4d", 20), 50);
+}
+
+/// Returns the earliest time of signing that the pull was to accept.
+fn install_tag(site: &mut Site, tag: &str, signed_at: i64) -> i64 {
+    let outcome = Outcome::Installed(Some(Time::from_millis(signed_at)), None);
+    site.reconcile(Ok(&format!("refs/tags/v{tag}")), &[outcome]);
+    site.last_pull
+        .take()
+        .unwrap()
+        .not_before
+        .map_or(0, Time::as_millis)
 }
