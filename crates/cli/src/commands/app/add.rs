@@ -17,13 +17,14 @@ use skep_client::{
 };
 use skep_deploy::{
     app::{self, check_name},
-    apply::{apply_strictly, with_word},
+    apply::apply_strictly,
 };
 use skep_proto::Validation;
 
 use super::{
     change::{ProgressArgs, PruneArgs},
     rendering::RenderingArgs,
+    replacement::{self, clear_unstated, lost_fields},
 };
 use crate::{args::write::DryRunArgs, output};
 
@@ -159,31 +160,33 @@ pub(super) async fn run(args: AddArgs, ctx: &Context) -> anyhow::Result<()> {
             .flatten()
             .is_some();
     let mut former_role = binding_with_other_role(ctx, &documents).await?;
-    if let Some(Document { id, value, .. }) = documents.last().filter(|_| !args.replace) {
+    let mut cleared = documents.clone();
+    if let Some(Document { id, value, .. }) = cleared.last_mut() {
         let live = reads::find(ctx, id).await?.unwrap_or_default();
         let mut lost = lost_fields(&live["spec"]["source"], &value["spec"]["source"]);
         lost.extend((former_role.is_some() && !args.admin).then(|| "--admin".to_owned()));
         lost.extend(loses_rights.then(|| "--cluster-admin".to_owned()));
         ensure!(
-            lost.is_empty(),
+            args.replace || lost.is_empty(),
             "{} would lose {}: give them again, pass --replace, or change single fields with `skep edit app {} -n {}`",
             args.name,
             lost.join(", "),
             args.name,
             id.namespace
         );
+        clear_unstated(&live["spec"]["source"], &mut value["spec"]["source"]);
     }
     let options = args.wait.options(&args.prune, false);
     if create_namespace(ctx).await? && !options.quiet {
         ctx.print(&format!("namespace/{} created\n", ctx.namespace()))?;
     }
-    rehearse(ctx, &documents, former_role.as_ref()).await?;
-    for document in &documents {
+    rehearse(ctx, &cleared, former_role.as_ref()).await?;
+    for (document, cleared) in documents.iter().zip(&cleared) {
         // The role of a binding is immutable.
         if let Some(id) = former_role.take_if(|id| *id == document.id) {
             delete_if_present(ctx, deletion(&id)).await?;
         }
-        let (_, word) = with_word(apply_strictly(ctx, document, false).await?);
+        let word = replacement::write(ctx, document, cleared).await?;
         if !options.quiet {
             ctx.print(&format!("{} {word}\n", document.id))?;
         }
@@ -248,30 +251,6 @@ async fn rehearse(
         }
     }
     Ok(())
-}
-
-/// The fields of a live source that the new one lacks. One reference of Git replaces another.
-fn lost_fields(live: &Value, new: &Value) -> Vec<String> {
-    let missing = |live: &Value, new: &Value| {
-        let stated = live.as_object().into_iter().flat_map(|fields| fields.keys());
-        Vec::from_iter(
-            stated
-                .filter(|field| new.is_object() && new[*field].is_null())
-                .cloned(),
-        )
-    };
-    let mut lost = missing(live, new);
-    if new["git"].as_object().is_some_and(|git| git.len() == 1) {
-        lost.extend(missing(&live["git"], &new["git"]));
-    }
-    for part in ["chart", "helm", "substitute"] {
-        lost.extend(
-            missing(&live[part], &new[part])
-                .iter()
-                .map(|field| format!("{part}.{field}")),
-        );
-    }
-    lost
 }
 
 fn reference(text: &str) -> ApplicationReference {

@@ -3,6 +3,7 @@
 mod add;
 mod change;
 mod rendering;
+mod replacement;
 mod show;
 
 use std::process::ExitCode;

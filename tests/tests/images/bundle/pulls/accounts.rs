@@ -1,4 +1,4 @@
-//! The namespace and the account that `skep app add` creates.
+//! The namespace, the account and the source that `skep app add` writes.
 
 use super::Site;
 
@@ -17,4 +17,18 @@ fn a_source_with_a_role_is_installed_once_its_account_is_admin() {
         &format!("{add} -n fresh --wait=false"),
         &["namespace/fresh created"],
     );
+}
+
+#[test]
+fn a_replaced_source_loses_the_fields_that_were_patched_in() {
+    let site = Site::new(1);
+    let workstation = &site.workstation;
+    let source = || site.cluster.object("app/shop")["spec"]["source"].take();
+    let add = "skep app add shop --git http://127.0.0.1/shop --branch main --secret missing --substitute A=1 --wait=false";
+    workstation.ok(add);
+    let stated = source();
+    site.set("shop", r#"{"git": {"branch": null, "tag": "v1"}, "substitute": {"B": "2"}, "kustomize": {"namePrefix": "a"}}"#);
+    workstation.refuses(add, "would lose kustomize, substitute.B");
+    workstation.ok(&format!("{add} --replace"));
+    assert_eq!(source(), stated);
 }
