@@ -45,7 +45,7 @@ pub(crate) use self::{
     drift::heal_chart,
     project::{Outline, StoredFile},
     prune::{Preview, Pruned, preview_pruning, prune, prune_conflicting, stop_predecessors},
-    record::{Record, entry, forget},
+    record::{Record, entry, forget, visible},
     revisions::{absorb, entries, is_absorbed},
     verbs::{recover, stack_content},
 };

@@ -362,7 +362,7 @@ impl<'a> Record<'a> {
 }
 
 /// The applications of all namespaces, or else those of one.
-pub(super) async fn visible(ctx: &Context, namespace: &str) -> anyhow::Result<Vec<Application>> {
+pub(crate) async fn visible(ctx: &Context, namespace: &str) -> anyhow::Result<Vec<Application>> {
     match errors::if_permitted(live::list_as(ctx, "", "").await)? {
         Some(all) => Ok(all),
         None => live::list_as(ctx, namespace, "").await,

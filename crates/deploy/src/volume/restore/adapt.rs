@@ -5,20 +5,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Context as _, ensure};
 use serde_json::{Value, json};
 use skep_api::{
-    Application, ApplicationSpec, NodeSelector, PersistentVolume, StorageClass, StorageDriver,
+    NodeSelector, PersistentVolume, StorageClass, StorageDriver,
     stack::{DIRECTORY, STACK},
     well_known::{FROM_BACKUP, SELECTED_NODE},
 };
-use skep_client::{Context, Header, errors, live};
-use skep_volume_backup::{
-    Source,
-    objects::{Restored, Stage},
-};
+use skep_client::{Header, errors, live};
+use skep_volume_backup::{Source, objects::Restored};
 
 use super::{
     Options, Restore,
     decision::Action,
-    objects::{claim, find, title},
+    objects::claim,
     placement::Nodes,
     step::{Role, Step},
 };
@@ -55,47 +52,6 @@ pub(super) fn select(options: &Options, objects: &mut Vec<Restored<'_>>, steps: 
             object.saved = &Value::Null;
         }
     }
-}
-
-/// Leaves out the workloads and other objects that an application has dropped since the backup. A renamed workload would come back
-/// beside its successor, and write to the same data.
-pub(super) async fn drop_pruned(ctx: &Context, objects: &mut Vec<Restored<'_>>) -> anyhow::Result<()> {
-    let mut pruned = BTreeSet::new();
-    for object in objects.iter().filter(|object| object.kind() == "Application") {
-        let Some(live) = find(ctx, object).await else {
-            continue;
-        };
-        let now = live::typed::<Application>(live)?.spec;
-        let saved = live::typed::<Application>(object.saved.clone())?.spec;
-        pruned.extend(dropped_since(&saved, &now));
-    }
-    for object in objects.extract_if(.., |object| is_left_out(object, &pruned)) {
-        ctx.note(format_args!(
-            "{} is left out, as its application has dropped it: `skep app rollback` brings it back",
-            title(&object)
-        ));
-    }
-    Ok(())
-}
-
-/// The titles of the objects that an application had in the backup, and has dropped by `now`.
-fn dropped_since(saved: &ApplicationSpec, now: &ApplicationSpec) -> BTreeSet<String> {
-    let dropped = saved
-        .objects
-        .iter()
-        .filter(|entry| match now.position(entry.identity()) {
-            // A release marks an object first, and deletes it once it is healthy.
-            Ok(index) => now.objects[index].dropped && !entry.dropped,
-            Err(_) => !now.objects.is_empty(),
-        });
-    dropped
-        .map(|entry| format!("{} {}", entry.kind, entry.key()))
-        .collect()
-}
-
-/// Prerequisites start no pods and may hold data, so they are restored even if pruned.
-fn is_left_out(object: &Restored<'_>, pruned: &BTreeSet<String>) -> bool {
-    object.stage() != Stage::Prerequisites && pruned.contains(&title(object))
 }
 
 /// Has the claims wait for their data on their nodes.
@@ -205,81 +161,4 @@ fn class_of(volume: &PersistentVolume, name: &str, claim: &Value) -> Value {
         class["metadata"]["labels"][STACK] = stack.into();
     }
     class
-}
-
-#[cfg(test)]
-mod tests {
-    use skep_api::{ApplicationObject, Kind};
-    use skep_test_kit::{config_map, deployment};
-
-    use super::*;
-
-    fn entry(name: &str) -> ApplicationObject {
-        ApplicationObject::new(Kind::Deployment, "default", name)
-    }
-
-    fn marked(name: &str) -> ApplicationObject {
-        ApplicationObject {
-            dropped: true,
-            ..entry(name)
-        }
-    }
-
-    /// Of a backup with the Deployment `old` and the ConfigMap `settings`. Both lists are sorted.
-    fn left_out(saved: &[ApplicationObject], now: &[ApplicationObject]) -> Vec<String> {
-        let spec = |objects: &[ApplicationObject]| ApplicationSpec {
-            objects: objects.to_vec(),
-            ..ApplicationSpec::default()
-        };
-        let pruned = dropped_since(&spec(saved), &spec(now));
-        let objects = [deployment("old", 1).object(), config_map("settings").object()];
-        let objects = objects.map(|object| Restored::unsaved(object.to_value()));
-        objects
-            .iter()
-            .filter(|object| is_left_out(object, &pruned))
-            .map(title)
-            .collect()
-    }
-
-    #[test]
-    fn a_listed_workload_is_restored() {
-        assert!(left_out(&[entry("old")], &[entry("new"), entry("old")]).is_empty());
-    }
-
-    #[test]
-    fn a_renamed_workload_is_left_out() {
-        assert_eq!(
-            left_out(&[entry("old")], &[entry("new")]),
-            ["Deployment default/old"]
-        );
-    }
-
-    #[test]
-    fn a_workload_that_is_only_marked_as_dropped_is_left_out() {
-        assert_eq!(
-            left_out(&[entry("old")], &[entry("new"), marked("old")]),
-            ["Deployment default/old"]
-        );
-    }
-
-    #[test]
-    fn a_workload_that_was_dropped_and_kept_before_the_backup_is_restored() {
-        assert!(left_out(&[marked("old")], &[marked("old")]).is_empty());
-    }
-
-    #[test]
-    fn an_application_without_a_list_has_dropped_nothing() {
-        assert!(left_out(&[entry("old")], &[]).is_empty());
-    }
-
-    #[test]
-    fn a_pruned_prerequisite_is_restored() {
-        assert!(
-            left_out(
-                &[ApplicationObject::new(Kind::ConfigMap, "default", "settings")],
-                &[entry("new")]
-            )
-            .is_empty()
-        );
-    }
 }

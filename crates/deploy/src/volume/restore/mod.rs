@@ -3,6 +3,7 @@
 //! Nothing is erased: a replaced volume is released, and the files of a replaced path are renamed. A restore can be repeated.
 
 mod adapt;
+mod applications;
 mod choice;
 mod decision;
 mod deviations;
@@ -141,7 +142,7 @@ pub async fn run(
         .await;
     let kept = Box::pin(transfer::run(restore, &plan, &mut counts)).await;
     // A pull may have installed a release during the transfer.
-    counts.keep(ctx, adapt::drop_pruned(ctx, &mut plan.objects).await);
+    counts.keep(ctx, plan.applications.drop_pruned(ctx, &mut plan.objects).await);
     for stage in [Stage::Workloads, Stage::Applications, Stage::Guards] {
         creator.run(&plan.objects, stage, &mut counts).await;
     }

@@ -14,6 +14,7 @@ use skep_volume_backup::{
 
 use super::{
     Restore, RestoreCounts, adapt,
+    applications::SavedApplications,
     decision::Action,
     existing,
     objects::{find, title},
@@ -29,6 +30,7 @@ pub(super) struct Plan<'a> {
     pub steps: Vec<Step<'a>>,
     /// The claims that no step fills.
     pub unfilled: Vec<Unfilled>,
+    pub applications: SavedApplications,
 }
 
 impl<'a> Plan<'a> {
@@ -80,7 +82,9 @@ impl<'a> Plan<'a> {
         if !options.dry_run {
             existing::await_deletions(ctx, &objects).await?;
         }
-        adapt::drop_pruned(ctx, &mut objects).await?;
+        let applications = SavedApplications::of(saved)?;
+        applications.put_children_first(&mut objects);
+        applications.drop_pruned(ctx, &mut objects).await?;
 
         let mut nodes = Nodes::list(restore, saved).await?;
         survey_claims(restore, inventory, &mut nodes, &mut steps, &paths).await?;
@@ -110,6 +114,7 @@ impl<'a> Plan<'a> {
             objects,
             steps: all,
             unfilled,
+            applications,
         })
     }
 
