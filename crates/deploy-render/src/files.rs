@@ -85,11 +85,16 @@ pub(crate) fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }
 
-/// As `configmap/settings`.
-pub(crate) fn object_name(object: &Value) -> String {
-    format!(
+/// As `deployment/web`, with the namespace if the document states one.
+pub fn object_name(object: &Value) -> String {
+    let metadata = &object["metadata"];
+    let name = format!(
         "{}/{}",
         text(&object["kind"]).to_lowercase(),
-        text(&object["metadata"]["name"])
-    )
+        text(&metadata["name"])
+    );
+    match text(&metadata["namespace"]) {
+        "" => name,
+        namespace => format!("{name} in {namespace}"),
+    }
 }

@@ -18,6 +18,7 @@ pub mod values;
 mod variables;
 
 pub use self::{
+    files::object_name,
     program::block_on,
     remote::{NotFetched, Offline, Remote},
     renderer::Renderer,

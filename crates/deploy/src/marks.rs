@@ -5,7 +5,8 @@ use std::fmt;
 use futures::{StreamExt, TryStreamExt, stream};
 use serde_json::Value;
 use skep_api::{Application, ApplicationSource, Kind, merge::LAST_APPLIED};
-use skep_client::{Context, Header, discovery, documents::Document, errors, format::object_name, reads};
+use skep_client::{Context, Header, discovery, documents::Document, errors, reads};
+use skep_deploy_render::object_name;
 
 use crate::sync_order::{self, ARGO_OPTIONS, ARGO_WAVE, Hook, hook_annotation, lists};
 

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 use similar::TextDiff;
 use skep_api::yaml;
-use skep_client::format::object_name;
 use skep_deploy::app::Text;
+use skep_deploy_render::object_name;
 
 use crate::commands::diff::mask;
 

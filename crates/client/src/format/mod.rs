@@ -2,7 +2,6 @@
 
 mod table;
 
-use serde_json::Value;
 pub use table::Table;
 
 /// Formats bytes for people.
@@ -15,21 +14,6 @@ pub fn size(bytes: u64) -> String {
         unit += 1;
     }
     format!("{size:.1} {}", units[unit])
-}
-
-/// As `deployment/web`, with the namespace if the document states one.
-pub fn object_name(object: &Value) -> String {
-    let text = |pointer| {
-        object
-            .pointer(pointer)
-            .and_then(Value::as_str)
-            .unwrap_or_default()
-    };
-    let name = format!("{}/{}", text("/kind").to_lowercase(), text("/metadata/name"));
-    match text("/metadata/namespace") {
-        "" => name,
-        namespace => format!("{name} in {namespace}"),
-    }
 }
 
 /// A table after a blank line; nothing if there are no rows.

@@ -3,9 +3,8 @@
 use std::{path::Path, time::Duration};
 
 use anyhow::{Context as _, ensure};
-use skep_client::format::object_name;
 use skep_deploy::{app::Content, chart::helm::Helm};
-use skep_deploy_render::refuse_encrypted;
+use skep_deploy_render::{object_name, refuse_encrypted};
 
 use super::Pull;
 use crate::{

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use anyhow::ensure;
 use serde_json::Value;
 use skep_api::{Application, ApplicationSource, Kind, ReleaseMethod, SourceType, stack::SERVICE};
-use skep_client::{format::object_name, live, reads::Listing};
+use skep_client::{live, reads::Listing};
 use skep_deploy::{
     app::{Content, Origin},
     release::{self, Request, Siblings},
@@ -13,7 +13,9 @@ use skep_deploy::{
 };
 use skep_deploy_compose::Options;
 use skep_deploy_pull_plan::PullWork;
-use skep_deploy_render::{NotFetched, Offline, Remote, Renderer, block_on, refuse_encrypted, source_type};
+use skep_deploy_render::{
+    NotFetched, Offline, Remote, Renderer, block_on, object_name, refuse_encrypted, source_type,
+};
 
 use super::Pull;
 use crate::{

@@ -8,9 +8,9 @@ use skep_api::{
     ApplicationSource, Kind, Object, ObjectKey,
     admit::{self, Validation},
 };
-use skep_client::{Header, format::object_name};
+use skep_client::Header;
 use skep_deploy_pull_plan::PullSpec;
-use skep_deploy_render::refuse_encrypted;
+use skep_deploy_render::{object_name, refuse_encrypted};
 
 /// The ConfigMaps, Secrets and custom kinds that are known so far.
 #[derive(Default)]

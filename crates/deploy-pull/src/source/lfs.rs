@@ -3,7 +3,7 @@
 use anyhow::ensure;
 use base64::{Engine, prelude::BASE64_STANDARD};
 use serde_json::Value;
-use skep_client::format::object_name;
+use skep_deploy_render::object_name;
 
 /// Its length is a multiple of three, so its Base64 is a prefix too.
 const POINTER: &str = "version https://git-lfs.github.com/spec/v1";

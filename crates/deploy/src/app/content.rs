@@ -11,8 +11,9 @@ use skep_api::{
     stack::{IMAGE_PINS, ImagePin},
     yaml,
 };
-use skep_client::{Context, format::object_name, text::read_text};
+use skep_client::{Context, text::read_text};
 use skep_deploy_bundle::{Bundle, Chart, MANIFESTS};
+use skep_deploy_render::object_name;
 use skep_image_registry::{Reference, digest_of};
 
 use super::project::StoredProject;

@@ -5,10 +5,8 @@ use std::collections::BTreeSet;
 use anyhow::bail;
 use serde_json::{Value, json};
 use skep_api::{ApplicationObject, Kind};
-use skep_client::{
-    Context, Header, ResourceId, documents::Document, errors, format::object_name, reads,
-    writes::write_options,
-};
+use skep_client::{Context, Header, ResourceId, documents::Document, errors, reads, writes::write_options};
+use skep_deploy_render::object_name;
 use skep_proto::{PlanResponse, Validation};
 
 use super::{

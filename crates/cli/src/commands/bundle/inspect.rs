@@ -4,11 +4,9 @@ use std::path::PathBuf;
 
 use clap::Args;
 use serde_json::{Value, json};
-use skep_client::{
-    Context,
-    format::{object_name, section},
-};
+use skep_client::{Context, format::section};
 use skep_deploy_bundle::{Bundle, Chart, Image, MANIFESTS, Trust};
+use skep_deploy_render::object_name;
 
 use super::TrustArgs;
 use crate::output::{self, size};

@@ -69,7 +69,7 @@ impl ReleaseArgs {
                 let names = String::from_iter(
                     read.iter()
                         .flat_map(|(_, objects)| objects)
-                        .map(skep_client::format::object_name),
+                        .map(skep_deploy_render::object_name),
                 );
                 return format!(
                     "piped-{}",

@@ -9,8 +9,8 @@ use skep_api::{
 use skep_client::{
     Context, Header,
     documents::{check_names, explain_foreign},
-    format::object_name,
 };
+use skep_deploy_render::object_name;
 
 pub(super) fn warn_of_secrets(objects: &[Value], ctx: &Context) {
     for secret in objects

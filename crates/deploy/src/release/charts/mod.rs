@@ -7,8 +7,9 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 use skep_api::{ApplicationObject, yaml};
-use skep_client::{Header, discovery, documents::Document, format::object_name};
+use skep_client::{Header, discovery, documents::Document};
 use skep_deploy_bundle::{Bundle, Chart};
+use skep_deploy_render::object_name;
 use tokio::process::Command;
 
 use super::{
