@@ -10,6 +10,7 @@ use skep_client::{
 };
 use skep_deploy::manifests;
 pub(crate) use skep_deploy::manifests::read_stdin;
+use skep_deploy_render::refuse_encrypted;
 
 use crate::failures::Failures;
 
@@ -38,6 +39,17 @@ impl FileArgs {
     pub(crate) async fn load(&self, ctx: &Context, failures: &mut Failures) -> Vec<Document> {
         let (documents, errors) = documents::resolve(ctx, self.read(failures)).await;
         errors.iter().for_each(|error| failures.add(error));
+        documents
+    }
+
+    /// As [`Self::load`], for documents that are to be written: an encrypted one is a failure too.
+    pub(crate) async fn load_plaintext(&self, ctx: &Context, failures: &mut Failures) -> Vec<Document> {
+        let mut documents = self.load(ctx, failures).await;
+        documents.retain(|Document { origin, id, value }| {
+            failures
+                .keep(refuse_encrypted(&format!("{origin}: {id}"), value))
+                .is_some()
+        });
         documents
     }
 

@@ -8,7 +8,7 @@ use skep_api::{Object, yaml};
 use skep_deploy_kustomize::BuildError;
 use tokio::process::Command;
 
-use crate::{files, program, sops};
+use crate::{files, program};
 
 const MESSAGE_BYTES_MAX: usize = 1200;
 
@@ -20,14 +20,10 @@ pub fn find() -> Option<PathBuf> {
 /// Builds a user's own directory as `kubectl apply -k` does: kustomize fetches remote bases, and runs neither Helm nor plugins.
 ///
 /// # Errors
-/// If it cannot be built, or has an encrypted value.
+/// If it cannot be built.
 pub fn build(directory: &Path) -> anyhow::Result<Vec<Value>> {
-    let objects = match skep_deploy_kustomize::build(directory) {
-        Ok(objects) => objects,
-        Err(own) => program::block_on(async move || fall_back(own, directory, &|_| {}).await)?,
-    };
-    sops::refuse_encrypted_objects(&objects)?;
-    Ok(objects)
+    skep_deploy_kustomize::build(directory)
+        .or_else(|own| program::block_on(async move || fall_back(own, directory, &|_| {}).await))
 }
 
 /// Runs the program on a directory that skep's reader has refused with `own`.

@@ -22,6 +22,6 @@ pub use self::{
     program::block_on,
     remote::{NotFetched, Offline, Remote},
     renderer::Renderer,
-    sops::refuse_encrypted,
+    sops::{refuse_encrypted, refuse_encrypted_objects},
     source_type::{COMPOSE_FILES, source_type},
 };

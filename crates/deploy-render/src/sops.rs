@@ -44,14 +44,18 @@ pub fn refuse_encrypted(what: &str, document: &Value) -> anyhow::Result<()> {
     match encrypted_field(document).filter(|_| !is_for_operator(document)) {
         Some(field) => bail!(
             "{what}: {} is encrypted with SOPS, and is not installed as it stands: \
-             an application with spec.source.decryptionSecretName decrypts whole YAML, JSON, dotenv and binary files",
+             use `sops decrypt`, or an application with spec.source.decryptionSecretName, which decrypts whole YAML, JSON, dotenv and binary files",
             field.trim_start_matches('.')
         ),
         None => Ok(()),
     }
 }
 
-pub(crate) fn refuse_encrypted_objects(objects: &[Value]) -> anyhow::Result<()> {
+/// Calls [`refuse_encrypted`] for each object.
+///
+/// # Errors
+/// Names the object and the field.
+pub fn refuse_encrypted_objects(objects: &[Value]) -> anyhow::Result<()> {
     objects
         .iter()
         .try_for_each(|object| refuse_encrypted(&files::object_name(object), object))

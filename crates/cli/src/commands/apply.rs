@@ -92,7 +92,7 @@ pub(crate) async fn run(args: ApplyArgs, ctx: &Context) -> anyhow::Result<ExitCo
         bail!("must specify -f, such as -f app.yaml");
     }
     let mut failures = Failures::default();
-    let mut documents = args.files.load(ctx, &mut failures).await;
+    let mut documents = args.files.load_plaintext(ctx, &mut failures).await;
     for document in &mut documents {
         args.record.note(&mut document.value);
     }

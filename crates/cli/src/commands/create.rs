@@ -202,7 +202,7 @@ async fn of_flags(what: CreateCommand, ctx: &Context) -> anyhow::Result<ExitCode
 
 async fn of_files(files: &FileArgs, common: &Common, ctx: &Context) -> anyhow::Result<ExitCode> {
     let mut failures = Failures::default();
-    let documents = files.load(ctx, &mut failures).await;
+    let documents = files.load_plaintext(ctx, &mut failures).await;
     if documents.is_empty() && !failures.any() {
         bail!("no objects passed to create");
     }

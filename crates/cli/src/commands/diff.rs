@@ -59,7 +59,7 @@ async fn differences(args: &DiffArgs, ctx: &Context) -> anyhow::Result<bool> {
         bail!("must specify -f, such as -f app.yaml");
     }
     let mut failures = Failures::default();
-    let documents = args.files.load(ctx, &mut failures).await;
+    let documents = args.files.load_plaintext(ctx, &mut failures).await;
     let mut different = false;
     for document in &documents {
         let Some(text) = failures.keep(difference(document, args, ctx).await) else {

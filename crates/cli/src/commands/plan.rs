@@ -50,7 +50,7 @@ pub(crate) async fn run(args: PlanArgs, ctx: &Context) -> anyhow::Result<ExitCod
         bail!("must specify -f, such as -f app.yaml, or --rebalance");
     }
     let mut failures = Failures::default();
-    let documents = args.files.load(ctx, &mut failures).await;
+    let documents = args.files.load_plaintext(ctx, &mut failures).await;
     if failures.any() {
         return Ok(failures.exit_code());
     }

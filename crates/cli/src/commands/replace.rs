@@ -50,7 +50,7 @@ pub(crate) struct ReplaceArgs {
 /// If no file is named; failures of single documents are printed and result in exit code 1.
 pub(crate) async fn run(args: ReplaceArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
     let mut failures = Failures::default();
-    let documents = args.files.load(ctx, &mut failures).await;
+    let documents = args.files.load_plaintext(ctx, &mut failures).await;
     if documents.is_empty() && !failures.any() {
         bail!("no objects passed to replace: name a manifest, such as -f app.yaml");
     }

@@ -88,7 +88,7 @@ async fn from_files(files: Vec<String>, ctx: &Context) -> anyhow::Result<Vec<Sec
         files,
         ..FileArgs::default()
     }
-    .load(ctx, &mut failures)
+    .load_plaintext(ctx, &mut failures)
     .await;
     ensure!(!failures.any(), "not all files could be read");
     ensure!(!documents.is_empty(), "the files contain no Secret");

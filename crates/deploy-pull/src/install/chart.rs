@@ -4,7 +4,7 @@ use std::{path::Path, time::Duration};
 
 use anyhow::{Context as _, ensure};
 use skep_deploy::{app::Content, chart::helm::Helm};
-use skep_deploy_render::{object_name, refuse_encrypted};
+use skep_deploy_render::refuse_encrypted_objects;
 
 use super::Pull;
 use crate::{
@@ -30,9 +30,7 @@ impl Pull<'_> {
             "the chart has no objects, and nothing was deleted: `skep app rm` removes an application"
         );
         lfs::refuse_pointers(&packaged.objects)?;
-        for object in &packaged.objects {
-            refuse_encrypted(&object_name(object), object)?;
-        }
+        refuse_encrypted_objects(&packaged.objects)?;
         if packaged.objects.iter().any(takes_snapshot) {
             let settings = packaged.chart.settings.get_or_insert_default();
             settings.snapshot.clone_from(&self.spec.source.snapshot);

@@ -14,7 +14,7 @@ use skep_deploy::{
 use skep_deploy_compose::Options;
 use skep_deploy_pull_plan::PullWork;
 use skep_deploy_render::{
-    NotFetched, Offline, Remote, Renderer, block_on, object_name, refuse_encrypted, source_type,
+    NotFetched, Offline, Remote, Renderer, block_on, refuse_encrypted_objects, source_type,
 };
 
 use super::Pull;
@@ -186,9 +186,7 @@ impl Pull<'_> {
             ..Options::default()
         })?;
         lfs::refuse_pointers(&converted.objects)?;
-        for object in &converted.objects {
-            refuse_encrypted(&object_name(object), object)?;
-        }
+        refuse_encrypted_objects(&converted.objects)?;
         if !may_switch {
             return Ok(());
         }

@@ -13,7 +13,7 @@ use skep_api::{
 };
 use skep_client::{Context, text::read_text};
 use skep_deploy_bundle::{Bundle, Chart, MANIFESTS};
-use skep_deploy_render::object_name;
+use skep_deploy_render::{object_name, refuse_encrypted, refuse_encrypted_objects};
 use skep_image_registry::{Reference, digest_of};
 
 use super::project::StoredProject;
@@ -161,6 +161,16 @@ impl Content {
             }
         }
         Ok(manifests)
+    }
+
+    /// Fails if an object, a patch or a value of the site is encrypted with SOPS.
+    pub(crate) fn refuse_encrypted(&self) -> anyhow::Result<()> {
+        refuse_encrypted_objects(&self.manifests)?;
+        refuse_encrypted_objects(&self.patches).context("the site's patches")?;
+        for chart in &self.charts {
+            refuse_encrypted_objects(&self.rendered(chart)?)?;
+        }
+        refuse_encrypted("the site's values", &serde_json::json!(self.values))
     }
 }
 

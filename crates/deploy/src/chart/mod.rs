@@ -11,6 +11,7 @@ use anyhow::{Context as _, bail, ensure};
 use serde_json::Value;
 use skep_api::{Kind, names, yaml};
 use skep_client::{Context, reads::Listing, text::read_text};
+use skep_deploy_render::refuse_encrypted;
 pub use skep_deploy_render::scratch::private_directory;
 
 pub use self::post_renderer::POST_RENDER_ERROR;
@@ -47,10 +48,12 @@ fn check_release(name: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// A values file in UTF-8. Its syntax is checked here, because Helm's error would name a temporary copy.
+/// An unencrypted values file in UTF-8. Its syntax is checked here, because Helm's error would name a temporary copy.
 pub fn read_values(file: &str) -> anyhow::Result<Vec<u8>> {
     let text = read_text(file.as_ref())?;
-    yaml::chart_documents(&text).with_context(|| file.to_owned())?;
+    for values in yaml::chart_documents(&text).with_context(|| file.to_owned())? {
+        refuse_encrypted(file, &values)?;
+    }
     Ok(text.into())
 }
 

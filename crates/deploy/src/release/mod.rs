@@ -148,6 +148,10 @@ impl<'a> Installation<'a> {
     pub(crate) async fn prepare(session: &'a Session<'a>, request: Request<'a>) -> anyhow::Result<Self> {
         let ctx = session.ctx;
         let mut content = request.content;
+        // A release of the history has to stay usable for a rollback.
+        if request.reuse == Reuse::None {
+            content.refuse_encrypted()?;
+        }
         let mut charts = Vec::new();
         for chart in &content.charts {
             let new = async || {

@@ -9,6 +9,7 @@ use skep_deploy::{
     app::{Origin, check_name},
     fleet::{Files, Release},
 };
+use skep_deploy_render::{object_name, refuse_encrypted_objects};
 
 use crate::{commands::bundle::TrustArgs, failures::Failures, manifests::FileArgs};
 
@@ -45,6 +46,9 @@ impl ReleaseArgs {
             files.iter().any(|(_, documents)| !documents.is_empty()),
             "the files contain no objects"
         );
+        for (file, documents) in &files {
+            refuse_encrypted_objects(documents).map_err(|error| error.context(file.clone()))?;
+        }
         let mut origin = Origin::manifests(&self.arguments(&files));
         origin.app.clone_from(&self.app);
         Ok(Release::Manifests(
@@ -66,11 +70,7 @@ impl ReleaseArgs {
         let paths = files.iter().map(PathBuf::from).chain(kustomize.clone());
         let plain = |path: PathBuf| {
             if path.as_os_str() == "-" || path.starts_with("/dev") || path.starts_with("/proc") {
-                let names = String::from_iter(
-                    read.iter()
-                        .flat_map(|(_, objects)| objects)
-                        .map(skep_deploy_render::object_name),
-                );
+                let names = String::from_iter(read.iter().flat_map(|(_, objects)| objects).map(object_name));
                 return format!(
                     "piped-{}",
                     skep_api::hash::word(skep_api::hash::fnv(&[names.as_bytes()]), 6)

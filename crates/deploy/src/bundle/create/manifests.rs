@@ -10,7 +10,7 @@ use skep_client::{
     Context, Header,
     documents::{check_names, explain_foreign},
 };
-use skep_deploy_render::object_name;
+use skep_deploy_render::{object_name, refuse_encrypted};
 
 pub(super) fn warn_of_secrets(objects: &[Value], ctx: &Context) {
     for secret in objects
@@ -27,7 +27,7 @@ pub(super) fn warn_of_secrets(objects: &[Value], ctx: &Context) {
 /// Validates a document of the file `origin`. If the context names a namespace, a document without one gets it.
 ///
 /// # Errors
-/// If its kind is unknown, or it is invalid.
+/// If its kind is unknown, or it is invalid or encrypted.
 pub fn check_manifest(origin: &str, document: Value, ctx: &Context) -> anyhow::Result<Value> {
     let kind = kind_of(origin, &document)?;
     check_names(origin, kind, &document)?;
@@ -35,6 +35,7 @@ pub fn check_manifest(origin: &str, document: Value, ctx: &Context) -> anyhow::R
         document["metadata"]["name"].is_string(),
         "{origin}: a {kind} lacks metadata.name"
     );
+    refuse_encrypted(&format!("{origin}: {}", object_name(&document)), &document)?;
     let mut placed = document.clone();
     if kind.namespaced() && placed["metadata"]["namespace"].is_null() {
         placed["metadata"]["namespace"] = ctx.namespace().into();

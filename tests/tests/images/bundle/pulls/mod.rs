@@ -3,6 +3,7 @@
 mod accounts;
 mod chart_releases;
 mod chart_sources;
+mod ciphertext;
 mod converted;
 mod drift;
 mod git_servers;

@@ -1,12 +1,18 @@
 //! `skep chart`: Helm with skep's context, on charts from files and bundles.
 
-use std::{ffi::OsString, path::PathBuf, process::ExitCode};
+mod helm_args;
+
+use std::{
+    ffi::OsString,
+    path::{Path, PathBuf},
+    process::ExitCode,
+};
 
 use anyhow::{Context as _, ensure};
 use clap::{Args, Subcommand};
 use serde_json::Value;
 use skep_api::yaml;
-use skep_client::{Context, errors};
+use skep_client::{Context, errors, text::read_text};
 use skep_deploy::{
     app::record_revisions,
     bundle::upload_images,
@@ -16,24 +22,11 @@ use skep_deploy::{
         unpacked::Unpacked,
     },
 };
+use skep_deploy_render::refuse_encrypted;
 use tokio::process::Command;
 
+use self::helm_args::HelmArgs;
 use super::bundle::TrustArgs;
-
-/// The flags of `helm rollback` that do not take the next word as their value, in Helm 3 and 4.
-const ROLLBACK_SWITCHES: [&str; 11] = [
-    "--cleanup-on-fail",
-    "--debug",
-    "--dry-run",
-    "--force",
-    "--force-conflicts",
-    "--force-replace",
-    "--kube-insecure-skip-tls-verify",
-    "--no-hooks",
-    "--recreate-pods",
-    "--wait",
-    "--wait-for-jobs",
-];
 
 /// Arguments of `skep chart`.
 #[derive(Args, Debug)]
@@ -104,13 +97,6 @@ struct ReleaseArgs {
     helm: HelmArgs,
 }
 
-#[derive(Args, Debug)]
-struct HelmArgs {
-    /// Passed on to Helm
-    #[arg(value_name = "HELM-ARGUMENT", allow_hyphen_values = true)]
-    words: Vec<OsString>,
-}
-
 /// Runs Helm, which prints its own results and errors.
 ///
 /// # Errors
@@ -155,6 +141,7 @@ async fn deploy(verb: &str, mut args: DeployArgs, ctx: &Context) -> anyhow::Resu
         "there is no chart or bundle at {}: `helm pull` fetches a chart from a repository",
         path.display()
     );
+    refuse_encrypted_values(helm)?;
     if path.is_dir()
         || path
             .extension()
@@ -192,6 +179,17 @@ async fn deploy(verb: &str, mut args: DeployArgs, ctx: &Context) -> anyhow::Resu
     let code = exit_code(command.arg(verb).args(&unpacked.args).args(&helm.words)).await?;
     record(ctx, namespace, release, helm).await;
     Ok(code)
+}
+
+/// Pipes, URLs and malformed files are left to Helm.
+fn refuse_encrypted_values(helm: &HelmArgs) -> anyhow::Result<()> {
+    for file in helm.values_files().filter(|file| Path::new(file).is_file()) {
+        let text = read_text(Path::new(file)).unwrap_or_default();
+        for values in yaml::chart_documents(&text).unwrap_or_default() {
+            refuse_encrypted(file, &values)?;
+        }
+    }
+    Ok(())
 }
 
 /// Also after Helm has failed. A failure of this is a warning: the exit code stays Helm's.
@@ -266,69 +264,6 @@ async fn warn_of_claims(args: &ReleaseArgs, ctx: &Context) {
     }
 }
 
-impl HelmArgs {
-    fn texts(&self) -> impl Iterator<Item = &str> {
-        self.words.iter().filter_map(|word| word.to_str())
-    }
-
-    fn is_dry_run(&self) -> bool {
-        let last = self
-            .texts()
-            .filter_map(|word| word.strip_prefix("--dry-run"))
-            .last();
-        last.is_some_and(|value| !matches!(value, "=none" | "=false"))
-    }
-
-    /// Removes `--delete-claims`, which ends up here when it follows a revision or a flag of Helm; true if it was there.
-    fn take_delete_claims(&mut self) -> bool {
-        let count = self.words.len();
-        self.words.retain(|word| word != "--delete-claims");
-        self.words.len() < count
-    }
-
-    /// The revision of a rollback; `None` for the previous one.
-    fn revision(&self) -> Option<u32> {
-        let mut words = self.texts();
-        while let Some(word) = words.next() {
-            if !word.starts_with('-') {
-                return word.parse().ok().filter(|revision| *revision > 0);
-            }
-            let is_flag = word == "-n" || word.starts_with("--") && word != "--";
-            if is_flag && !word.contains('=') && !ROLLBACK_SWITCHES.contains(&word) {
-                words.next();
-            }
-        }
-        None
-    }
-
-    fn reads_a_pipe(&self) -> bool {
-        let mut values = self.texts().flat_map(|word| word.split(['=', ',']));
-        values.any(|value| {
-            matches!(value, "-" | "-f-")
-                || value.starts_with("/dev/fd/")
-                || value.starts_with("/proc/")
-                || value == "/dev/stdin"
-        })
-    }
-
-    /// A namespace among the words overrides skep's.
-    fn namespace(&self) -> Option<&str> {
-        let mut words = self.texts();
-        let mut namespace = None;
-        while let Some(word) = words.next() {
-            namespace = match word {
-                "-n" | "--namespace" => words.next(),
-                _ => word
-                    .strip_prefix("--namespace=")
-                    .or_else(|| word.strip_prefix("-n="))
-                    .or_else(|| word.strip_prefix("-n"))
-                    .or(namespace),
-            };
-        }
-        namespace
-    }
-}
-
 async fn exit_code(command: &mut Command) -> anyhow::Result<ExitCode> {
     let status = command.status().await.context("cannot run Helm")?;
     Ok(if status.success() {
@@ -336,41 +271,4 @@ async fn exit_code(command: &mut Command) -> anyhow::Result<ExitCode> {
     } else {
         ExitCode::FAILURE
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn words(line: &str) -> HelmArgs {
-        HelmArgs {
-            words: line.split_whitespace().map(OsString::from).collect(),
-        }
-    }
-
-    #[test]
-    fn the_revision_of_a_rollback_is_not_the_value_of_a_flag() {
-        for line in [
-            "2",
-            "2 -n 7",
-            "-n 7 2",
-            "-nshop 2",
-            "--wait 2",
-            "--history-max 5 2",
-            "--timeout=1m 2",
-        ] {
-            assert_eq!(words(line).revision(), Some(2), "{line}");
-        }
-        for line in ["", "0", "--history-max 5", "--wait -n 7"] {
-            assert_eq!(words(line).revision(), None, "{line}");
-        }
-    }
-
-    #[test]
-    fn a_dry_run_that_is_switched_off_is_checked_for_claims() {
-        assert!(words("--dry-run").is_dry_run() && words("--dry-run=server").is_dry_run());
-        for line in ["", "--dry-run=none", "--dry-run --dry-run=false"] {
-            assert!(!words(line).is_dry_run(), "{line}");
-        }
-    }
 }
