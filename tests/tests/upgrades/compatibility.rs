@@ -360,3 +360,14 @@ fn a_mutating_policy_and_restart_rules_of_format_20_still_hold() {
         "cameras"
     );
 }
+
+#[test]
+fn the_chart_and_dependencies_of_an_application_of_format_21_are_kept() {
+    let source = opened(21).object("application/cache")["spec"]["source"].take();
+    assert_eq!(source["chart"]["version"], "1.x");
+    assert_eq!(
+        source["helm"]["values"],
+        serde_json::json!({"replicas": 2, "limits": null})
+    );
+    assert_eq!(source["dependsOn"][0]["name"], "pulled");
+}
