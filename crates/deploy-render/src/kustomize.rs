@@ -55,6 +55,11 @@ pub(crate) async fn fall_back(
             "helmCharts: -k runs no Helm: use `kustomize build --enable-helm {} | skep apply -f -`",
             directory.display()
         )
+    } else if errors.contains("unknown shorthand flag: 'c' in -c") {
+        bail!(
+            "helmCharts: {} is too old for Helm 4: put kustomize 5.8.1 or later on PATH",
+            program.display()
+        )
     } else if own.needs_kustomize() {
         bail!("kustomize has failed ({}): {}", output.status, cause(&errors))
     } else {
