@@ -107,7 +107,9 @@ impl ChartRelease {
 
     async fn upgrade(&self, session: &Session<'_>) -> anyhow::Result<()> {
         let name = &self.chart.release;
-        let revision = match self.last_record(session).await? {
+        let last = self.last_record(session).await?;
+        let is_first = last.as_ref().is_none_or(|record| !record.is_labelled);
+        let revision = match last {
             None => 1,
             Some(record) if self.is_deployed(&record) => {
                 // The user who deployed it may not have been allowed to create them.
@@ -124,6 +126,9 @@ impl ChartRelease {
         session.print_line(&format!("deploying revision {revision} of release {name}"))?;
         if revision > 1 {
             self.definitions(session).await?.apply(session, false).await?;
+        }
+        if is_first && self.adopts() {
+            self.inherit(session).await?;
         }
         let timeout = Some(session.options.timeout).filter(|timeout| !timeout.is_zero());
         let mut command = self.helm(session).await?;

@@ -129,14 +129,22 @@ data: {key: '{{ required "no Secret" (lookup "v1" "Secret" "default" "https").ty
 
 fn releases_and_objects_are_taken_over_without_new_pods(site: &Site, host: &GitHost) {
     let workstation = &site.workstation;
-    workstation.write("web.yaml", deployment(0) + &map("a", "old"));
-    workstation.chart("work/web", "1.0.0", &(deployment(0) + &map("a", "new")));
+    let old = map("a", "old").replace("name: a", "name: a, labels: {dropped: later, tracked: argo}");
+    let new = map("a", "new").replace(
+        "name: a",
+        "name: a, labels: { {{ if not .Values.drop }}dropped: later{{ end }} }",
+    );
+    workstation.write("web.yaml", deployment(0) + &old);
+    workstation.chart("work/web", "1.0.0", &(deployment(0) + &new));
     site.commit(&[("plain/web.yaml", &deployment(0))]);
     let add = add(host, "web");
     let helm = "helm --kubeconfig $SKEP_CONFIG";
     let sets = "skep get replicasets -o jsonpath='{.items[*].metadata.uid}'";
     for earlier in [
-        format!("{helm} install web work/web"),
+        format!(
+            "{helm} install web work/web; skep apply --server-side --force-conflicts --field-manager helm-controller -f web.yaml"
+        ),
+        "skep apply -f web.yaml".to_owned(),
         "skep apply --server-side --field-manager argocd-controller -f web.yaml".to_owned(),
         add.replace("--path web", "--path plain"),
     ] {
@@ -145,6 +153,10 @@ fn releases_and_objects_are_taken_over_without_new_pods(site: &Site, host: &GitH
         let before = workstation.ok(sets);
         workstation.ok(&format!("{add} --type Helm"));
         workstation.has_maps("a=new");
+        site.set("web", r#"{"helm": {"values": {"drop": true}}}"#);
+        workstation.ok("skep app sync web");
+        let labels = workstation.ok("skep get cm a -o jsonpath='{.metadata.labels}'");
+        assert!(!labels.contains("dropped"), "{earlier}: {labels}");
         assert_eq!(workstation.ok(sets), before, "{earlier}");
         workstation.ok("skep app rm web");
         site.until(sets, str::is_empty);
