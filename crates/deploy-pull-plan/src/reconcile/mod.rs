@@ -103,6 +103,7 @@ impl<'a> Reconcile<'a> {
         let (state, action) = match (mem::replace(&mut self.state, State::Done), observation) {
             (State::Starting, Observation::Started) => {
                 memory.recall(&self.status);
+                self.note_if_dropped();
                 match self.suspension() {
                     Some(why) => self.write_status(memory, Reason::Suspended.with(why), now),
                     None => (State::Configuring, Action::Configure),
@@ -158,7 +159,7 @@ impl<'a> Reconcile<'a> {
     fn suspension(&self) -> Option<String> {
         match self.app.metadata.annotations.get(Application::DROPPED_BY) {
             Some(parent) => Some(format!(
-                "the application {parent} has dropped it, and removes it when it prunes"
+                "the application {parent} has dropped it, and removes it when it prunes; if it stays, see the events and the condition Prunable there"
             )),
             None => self
                 .source

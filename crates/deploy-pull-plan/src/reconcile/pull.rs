@@ -14,7 +14,21 @@ use crate::{
     sync_condition::{Reason, SyncCondition},
 };
 
+/// Ends the settings in the status from the time that an application is dropped until its next installation.
+const DROPPED: &str = "-dropped";
+
 impl Reconcile<'_> {
+    /// Others may take over, change and delete the objects of a dropped application. If it returns, it has to apply them again.
+    pub(super) fn note_if_dropped(&mut self) {
+        if self.app.is_dropped() {
+            self.status.settings = format!("{}{DROPPED}", origin(&self.status.settings));
+        }
+    }
+
+    fn was_dropped(&self) -> bool {
+        self.status.settings.ends_with(DROPPED)
+    }
+
     pub(super) fn pull_if_new(
         &mut self,
         memory: &mut Memory,
@@ -102,8 +116,8 @@ impl Reconcile<'_> {
             may_switch: self.closed_until.is_none() || has_begun,
             not_before: replay::not_before(&self.status, &self.app.spec.releases, &candidate.revision)
                 .filter(|_| !may_go_back),
-            is_forced: self.is_forced,
-            has_new_origin: is_other_origin && !self.status.settings.is_empty(),
+            is_forced: self.is_forced || self.was_dropped() && self.status.failure.is_empty(),
+            has_new_origin: is_other_origin && !origin(&self.status.settings).is_empty(),
             supersedes: mem::take(&mut memory.has_superseded),
         };
         let action = run(&candidate, Work::Pull(work));
@@ -135,7 +149,9 @@ impl Reconcile<'_> {
 
     /// A revision may be applied in part: if the source returns to the last one, that has to be installed again.
     fn forget_settings(&mut self) {
-        self.status.settings = origin(&self.status.settings).to_owned();
+        if !self.was_dropped() {
+            self.status.settings = origin(&self.status.settings).to_owned();
+        }
     }
 
     /// Returns a condition if the pull has to be repeated.

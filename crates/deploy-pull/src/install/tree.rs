@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::ensure;
 use serde_json::Value;
-use skep_api::{Application, ApplicationSource, Kind, ReleaseMethod, SourceType, stack::SERVICE};
+use skep_api::{Application, ApplicationSource, GitSource, Kind, ReleaseMethod, SourceType, stack::SERVICE};
 use skep_client::{live, reads::Listing};
 use skep_deploy::{
     app::{Content, Origin},
@@ -35,7 +35,7 @@ struct Checkout<'a> {
 impl Siblings for Checkout<'_> {
     fn manifests(&self, app: &Application) -> Option<anyhow::Result<Vec<Value>>> {
         let is_same = |other: &&ApplicationSource| {
-            other.location() == self.source.location() && other.git == self.source.git
+            other.location() == self.source.location() && reference(other) == reference(self.source)
         };
         let source = app
             .spec
@@ -221,6 +221,15 @@ impl Pull<'_> {
         )
         .await
     }
+}
+
+/// Takes `main` and `master` for the default branch, so that an object which moves between their applications is not deleted.
+fn reference(source: &ApplicationSource) -> Option<GitSource> {
+    let mut git = source.git.clone()?;
+    if matches!(git.branch.as_str(), "main" | "master") {
+        git.branch.clear();
+    }
+    Some(git)
 }
 
 fn path_of(source: &ApplicationSource) -> PathBuf {

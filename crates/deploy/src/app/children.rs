@@ -123,7 +123,7 @@ impl<'a> Record<'a> {
         Ok(children
             .iter()
             .filter_map(|key| self.other(key))
-            .all(Application::is_settled))
+            .all(|child| child.is_settled() && (child.sync_reason() != "Suspended" || is_stopped(child))))
     }
 
     /// Gives the children the time to settle. The pruning reports it if one has not.
@@ -173,4 +173,9 @@ impl<'a> Record<'a> {
         let children = objects.iter().filter(|object| self.app.is_child(object));
         children.map(ApplicationObject::key).collect()
     }
+}
+
+/// True if it is suspended or dropped. Its condition `Synced` still says so for a moment after its return.
+pub(crate) fn is_stopped(app: &Application) -> bool {
+    app.is_dropped() || app.spec.source.as_ref().is_some_and(|source| source.suspend)
 }

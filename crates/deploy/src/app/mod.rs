@@ -42,6 +42,7 @@ pub use self::{
     verbs::{Recovery, change_values, get, roll_back, site_variables},
 };
 pub(crate) use self::{
+    children::is_stopped,
     drift::heal_chart,
     project::{Outline, StoredFile},
     prune::{Preview, Pruned, preview_pruning, prune, prune_conflicting, stop_predecessors},

@@ -9,7 +9,7 @@ use skep_deploy_bundle::SNAPSHOT_REPOSITORY;
 use skep_deploy_pull_plan::Reason;
 
 use super::Session;
-use crate::app::Content;
+use crate::app::{Content, is_stopped};
 
 const POLL: Duration = Duration::from_secs(1);
 const NAMED_MAX: usize = 10;
@@ -82,7 +82,7 @@ fn obstacle(app: &Application, snapshot: &str) -> anyhow::Result<Option<String>>
     else {
         return Ok(Some(title));
     };
-    if Reason::Suspended.is_in(synced) || Reason::Waiting.is_in(synced) {
+    if is_stopped(app) || Reason::Waiting.is_in(synced) {
         return Ok(None);
     }
     if Reason::Rejected.is_in(synced) {

@@ -1,12 +1,27 @@
 //! Revisions that wait for dependencies, waves or a window, and those that are given up.
 
-use skep_api::{ApplicationReference, ApplicationRelease, ReleasePhase, Time};
+use skep_api::{Application, ApplicationReference, ApplicationRelease, ReleasePhase, Time};
 use skep_deploy_pull_plan::{Memory, Outcome, Reason};
 
 use super::{Site, compared};
 
 fn installed() -> [Outcome; 2] {
     [Outcome::Installed(None, None), compared(&[], &[])]
+}
+
+#[test]
+fn a_dropped_child_that_returns_applies_its_revision_again() {
+    let mut site = Site::synced();
+    site.app
+        .metadata
+        .annotations
+        .insert(Application::DROPPED_BY.to_owned(), "site/root".to_owned());
+    assert_eq!(site.reconcile(Ok("v1"), &[]), "Suspended, on change");
+    site.app.metadata.annotations.clear();
+    site.reconcile(Ok("v1"), &[Outcome::Unapplied("a sibling has it".to_owned())]);
+    site.reconcile(Ok("v1"), &installed());
+    assert!(site.last_pull.take().unwrap().is_forced);
+    assert_eq!(site.reconcile(Ok("v1"), &[]), "poll, 180s");
 }
 
 #[test]

@@ -32,15 +32,18 @@ pub(super) struct Successor<'a> {
 impl Successor<'_> {
     /// Returns when another revision or other settings can be installed. Until then, it reports the pull as `Progressing`.
     pub(super) async fn wait(&self) {
+        // The start of a pull has outdated these.
+        if matches!(
+            self.app.sync_reason(),
+            "Suspended" | "DependencyNotReady" | "Misconfigured"
+        ) {
+            self.report_progress().await;
+        }
         while self.installing().is_none() {
             sleep(TICK).await;
         }
         sleep(GRACE).await;
-        let message = format!("{} is being installed", short_revision(self.revision));
-        let status = self.app.status.source.clone().unwrap_or_default();
-        write_condition(self.replica, self.app, &status, Reason::Progressing.with(message))
-            .await
-            .ok();
+        self.report_progress().await;
         let mut subscription = Subscription::default();
         let mut seen = requests(self.app);
         loop {
@@ -52,6 +55,14 @@ impl Successor<'_> {
             }
             sleep(TICK).await;
         }
+    }
+
+    async fn report_progress(&self) {
+        let message = format!("{} is being installed", short_revision(self.revision));
+        let status = self.app.status.source.clone().unwrap_or_default();
+        write_condition(self.replica, self.app, &status, Reason::Progressing.with(message))
+            .await
+            .ok();
     }
 
     /// The application, while its last release is pending. A download is never given up.
