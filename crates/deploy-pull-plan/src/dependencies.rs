@@ -34,6 +34,16 @@ pub fn unmet_dependency<'a>(
             key.name, key.namespace
         ));
     }
+    if let Some(other) = dependencies
+        .iter()
+        .filter_map(find)
+        .find(|other| other.is_dropped())
+    {
+        return misconfigured(format!(
+            "{} is dropped by its parent: remove the dependency, or bring that application back",
+            other.key()
+        ));
+    }
     dependencies.iter().filter_map(find).find_map(|other| {
         let shares_revisions = shares_revisions(app, other);
         let installed = other.status.source.as_ref().map_or("", |status| &status.revision);

@@ -41,6 +41,8 @@ enum State {
     Configuring,
     Polling(Config),
     CheckingDependencies(Candidate),
+    /// Without a new revision, only a mistake in the dependencies counts.
+    ValidatingDependencies(Config, Offer),
     Pulling(Candidate),
     ChangingValues(Candidate),
     Comparing {
@@ -67,6 +69,8 @@ struct Candidate {
     config: Config,
     offer: Offer,
     revision: String,
+    /// False for a sync of the installed revision and settings, which waits for no dependency.
+    is_new: bool,
 }
 
 type Transition = (State, Action);
@@ -119,11 +123,19 @@ impl<'a> Reconcile<'a> {
                 memory.polled_at = Some(ended);
                 self.pull_if_new(memory, config, Offer::new(self.source, offer), now)
             }
-            (State::CheckingDependencies(candidate), Observation::Dependencies(None)) => {
+            (State::CheckingDependencies(candidate), Observation::Dependencies(unmet))
+                if unmet
+                    .as_ref()
+                    .is_none_or(|unmet| !candidate.is_new && unmet.reason != Reason::Misconfigured) =>
+            {
                 self.pull(memory, candidate)
             }
             (State::CheckingDependencies(candidate), Observation::Dependencies(unmet)) => {
                 self.compare_if_due(memory, candidate.config.spec, candidate.offer, unmet, now)
+            }
+            (State::ValidatingDependencies(config, offer), Observation::Dependencies(unmet)) => {
+                let mistake = unmet.filter(|unmet| unmet.reason == Reason::Misconfigured);
+                self.compare_if_due(memory, config.spec, offer, mistake, now)
             }
             (State::Pulling(candidate), Observation::Ran(result)) => {
                 let pending = self.after_pull(memory, &candidate, result);

@@ -54,12 +54,17 @@ impl Reconcile<'_> {
         let is_new =
             wanted.as_ref() != Some(&self.status.revision) || config.settings != self.status.settings;
         let Some(revision) = wanted.filter(|_| is_new || self.is_forced) else {
-            return self.compare_if_due(memory, config.spec, offer, None, now);
+            if self.source.depends_on.is_empty() {
+                return self.compare_if_due(memory, config.spec, offer, None, now);
+            }
+            let action = Action::CheckDependencies(self.status.revision.clone());
+            return (State::ValidatingDependencies(config, offer), action);
         };
         let candidate = Candidate {
             config,
             offer,
             revision,
+            is_new,
         };
         let has_begun = self.has_begun(memory);
         let is_closed = self.closed_until.is_some() && !has_begun;
@@ -72,7 +77,7 @@ impl Reconcile<'_> {
             let action = run(&candidate, Work::ChangeValues);
             return (State::ChangingValues(candidate), action);
         }
-        if is_new && !is_closed && !has_begun && !self.source.depends_on.is_empty() {
+        if !is_closed && !has_begun && !self.source.depends_on.is_empty() {
             let action = Action::CheckDependencies(candidate.revision.clone());
             return (State::CheckingDependencies(candidate), action);
         }

@@ -111,7 +111,7 @@ impl<'a> Record<'a> {
         }
     }
 
-    /// True if no child among `wanted` may yet take an object over.
+    /// True if no child among `wanted` may yet take an object over, and no application depends on a dropped one.
     pub(super) async fn are_children_settled(
         &mut self,
         wanted: &[ApplicationObject],
@@ -119,6 +119,10 @@ impl<'a> Record<'a> {
         let children = self.children_among(wanted);
         if !children.is_empty() {
             self.refresh_others().await?;
+        }
+        // A removal wants nothing, and does not come back.
+        if !wanted.is_empty() && needed_child(&self.app, &self.others).is_some() {
+            return Ok(false);
         }
         Ok(children
             .iter()
@@ -178,4 +182,16 @@ impl<'a> Record<'a> {
 /// True if it is suspended or dropped. Its condition `Synced` still says so for a moment after its return.
 pub(crate) fn is_stopped(app: &Application) -> bool {
     app.is_dropped() || app.spec.source.as_ref().is_some_and(|source| source.suspend)
+}
+
+/// An application that depends on a descendant which `parent` has dropped, and that descendant.
+pub(super) fn needed_child(parent: &Application, all: &[Application]) -> Option<(ObjectKey, ObjectKey)> {
+    let mark = parent.key().to_string();
+    let dropped = all
+        .iter()
+        .filter(|app| app.metadata.annotations.get(Application::DROPPED_BY) == Some(&mark));
+    let dropped = Vec::from_iter(dropped.map(Resource::key));
+    all.iter()
+        .filter(|app| !app.is_dropped())
+        .find_map(|app| Some((app.key(), app.dependencies().find(|key| dropped.contains(key))?)))
 }

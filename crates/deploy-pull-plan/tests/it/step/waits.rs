@@ -10,6 +10,16 @@ fn installed() -> [Outcome; 2] {
 }
 
 #[test]
+fn a_mistake_in_the_dependencies_shows_without_a_new_revision() {
+    let mut site = Site::synced();
+    site.source.depends_on = vec![ApplicationReference::default()];
+    site.unmet = Some(Reason::Misconfigured.with("typo"));
+    assert_eq!(site.reconcile(Ok("v1"), &[]), "poll, Misconfigured!, 5s");
+    site.unmet = None;
+    assert_eq!(site.reconcile(Ok("v1"), &[]), "poll, Synced, 180s");
+}
+
+#[test]
 fn a_dropped_child_that_returns_applies_its_revision_again() {
     let mut site = Site::synced();
     site.app

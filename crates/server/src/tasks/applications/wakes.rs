@@ -143,12 +143,15 @@ fn awaited(app: Option<&Application>) -> Option<&str> {
 }
 
 /// The state of an application that its parent and its dependents wait for.
-fn progress(app: Option<&Application>) -> Option<(bool, bool, Option<&String>, Vec<ObjectKey>)> {
+fn progress(app: Option<&Application>) -> Option<([bool; 3], Option<&String>, Vec<ObjectKey>)> {
     let app = app?;
     let revision = app.status.source.as_ref().map(|status| &status.revision);
     Some((
-        app.is_ready(),
-        app.overall_health() == Health::Healthy,
+        [
+            app.is_ready(),
+            app.overall_health() == Health::Healthy,
+            app.is_dropped(),
+        ],
         revision,
         app.dependencies().collect(),
     ))
