@@ -13,7 +13,7 @@ use serde_json::Value;
 use skep_api::{Application, ApplicationSource, Kind, Object, ObjectKey, Resource};
 use skep_client::Context;
 use skep_deploy::{
-    bundle::create::Sources,
+    bundle::{Inventory, create::Sources},
     chart::{helm::Helm, private_directory},
 };
 use skep_deploy_pull_plan::PullSpec;
@@ -39,6 +39,8 @@ struct Recorder<'a> {
     pending: Vec<Pending>,
     /// Those of all sources.
     objects: Vec<Value>,
+    inventory: Inventory,
+    dependencies: BTreeSet<ObjectKey>,
     decrypts: bool,
 }
 
@@ -86,11 +88,18 @@ pub async fn record_sources(
         seen: BTreeSet::new(),
         pending: Vec::new(),
         objects: Vec::new(),
+        inventory: Inventory::default(),
+        dependencies: BTreeSet::new(),
         decrypts: false,
     };
     recorder.learn(manifests.to_vec(), ctx.namespace())?;
     while let Some(app) = recorder.next() {
         Box::pin(recorder.visit(app)).await?;
+    }
+    for key in recorder.dependencies.difference(&recorder.seen) {
+        ctx.warn(format_args!(
+            "dependsOn names the application {key}, which is not among the sources: the site has to have it"
+        ));
     }
     let snapshot = recorder.writer.finish()?;
     snapshot::hand_down(&snapshot.to_string(), manifests);
@@ -98,6 +107,7 @@ pub async fn record_sources(
         snapshot,
         layout,
         objects: recorder.objects,
+        inventory: recorder.inventory,
         decrypts: recorder.decrypts,
         scratch,
     })
@@ -176,7 +186,10 @@ impl Recorder<'_> {
             self.writer.add(&spec.namespace, key, entry)?;
         }
         self.decrypts |= !app.source.decryption_secret_name.is_empty();
-        Ok(found.unwrap_or_default())
+        let objects = found.unwrap_or_default();
+        self.inventory
+            .add(&app.key, &objects, app.source.namespace_or(&spec.namespace));
+        Ok(objects)
     }
 
     fn learn(&mut self, objects: Vec<Value>, namespace: &str) -> anyhow::Result<()> {
@@ -201,6 +214,7 @@ impl Recorder<'_> {
                 self.seen.len() <= APPLICATIONS_MAX,
                 "there are more than {APPLICATIONS_MAX} applications"
             );
+            self.dependencies.extend(app.dependencies());
             self.pending.push(Pending {
                 key: app.key(),
                 source: app.spec.source.clone().unwrap_or_default(),

@@ -3,6 +3,7 @@
 pub mod create;
 mod disk_space;
 mod images;
+mod inventory;
 mod upload;
 
 use skep_client::{Context, documents::Document};
@@ -10,6 +11,7 @@ use skep_deploy_bundle::Bundle;
 use skep_image_transfer::Cluster;
 
 pub(crate) use self::images::restore_images;
+pub use self::inventory::Inventory;
 use self::{disk_space::DiskSpace, images::Images};
 use crate::{
     app::{Content, Origin, read_patches},
@@ -86,7 +88,13 @@ pub async fn install(
         .retry(async || DiskSpace::survey(transfer, &images, nodes).await)
         .await?;
     let mut installation = Installation::prepare(session, request).await?;
-    session.print_line(&(images.text() + &installation.plan().await? + &disk_space.text()))?;
+    let mut plan = images.text() + &installation.plan().await?;
+    if bundle.file_size(Inventory::FILE).is_some() {
+        plan += &bundle
+            .json::<Inventory>(Inventory::FILE)?
+            .text(&installation.record);
+    }
+    session.print_line(&(plan + &disk_space.text()))?;
     let absent = session
         .retry(async || images::absent(transfer, installation.all_objects()).await)
         .await?;

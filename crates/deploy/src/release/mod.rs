@@ -85,7 +85,7 @@ pub enum Reuse {
 /// A release with the site's values and its application.
 pub(crate) struct Installation<'a> {
     session: &'a Session<'a>,
-    record: Record<'a>,
+    pub(crate) record: Record<'a>,
     content: Content,
     charts: Vec<ChartRelease>,
     objects: Objects,

@@ -23,6 +23,7 @@ pub use self::{
     manifests::check_manifest,
     sources::Sources,
 };
+use super::Inventory;
 use crate::chart::helm::Helm;
 
 /// The contents of a bundle besides its objects, and its file.
@@ -132,6 +133,9 @@ impl Packer {
             .into_iter()
             .for_each(|part_bytes| builder.split(part_bytes));
         builder.add_file(MANIFESTS, Value::from(objects).to_string())?;
+        if let Some(sources) = &sources {
+            builder.add_file(Inventory::FILE, serde_json::to_vec(&sources.inventory)?)?;
+        }
         releases
             .into_iter()
             .try_for_each(|release| release.add_to(&mut builder))?;

@@ -6,6 +6,8 @@ use serde_json::Value;
 use skep_image_registry::Reference;
 use tempfile::TempDir;
 
+use crate::bundle::Inventory;
+
 /// A snapshot that is ready to be packed.
 #[derive(Debug)]
 pub struct Sources {
@@ -15,6 +17,8 @@ pub struct Sources {
     pub layout: PathBuf,
     /// The objects of all applications. They may be decrypted, and only serve to find images.
     pub objects: Vec<Value>,
+    /// For the plan at a site.
+    pub inventory: Inventory,
     /// True if an application needs sops.
     pub decrypts: bool,
     /// Holds the layout.
