@@ -12,6 +12,7 @@ use crate::{
     memory::Memory,
     offer::Offer,
     protocol::{Outcome, PullSpec, Work},
+    request::{is_sync_requested, open_request},
     sync_condition::{Reason, SyncCondition},
 };
 
@@ -81,7 +82,7 @@ impl<'a> Reconcile<'a> {
         let last = app.status.source.clone().unwrap_or_default();
         let request = app.metadata.annotations.get(ApplicationSource::SYNC);
         let request = request.cloned().unwrap_or_default();
-        let is_forced = request != last.request && !request.is_empty();
+        let is_forced = is_sync_requested(app);
         let window = source.window.as_ref().filter(|_| !is_forced);
         Self {
             app,
@@ -192,7 +193,7 @@ impl<'a> Reconcile<'a> {
         let last = self.app.status.source.as_ref();
         // Whoever has just written the source has often just pushed to it.
         let is_edited = last.is_none_or(|last| last.observed != self.status.observed);
-        let age = if memory.check.as_ref() != check || self.is_forced || is_edited {
+        let age = if memory.check.as_ref() != check || open_request(self.app).is_some() || is_edited {
             Duration::ZERO
         } else {
             memory.poll_age_max(self.source.every())

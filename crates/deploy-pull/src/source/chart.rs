@@ -1,8 +1,8 @@
 //! Charts in Helm repositories and in registries.
 
 use anyhow::{Context as _, bail, ensure};
-use skep_api::{Application, ApplicationSource, ChartSource, VersionRange};
-use skep_deploy_pull_plan::{ChartVersion, PullSpec};
+use skep_api::{Application, ChartSource, VersionRange};
+use skep_deploy_pull_plan::{ChartVersion, PullSpec, is_sync_requested};
 use skep_image_registry::{Reference, Remote, digest_of, fetch_manifest, read_blob};
 
 use super::{
@@ -102,8 +102,7 @@ pub(super) fn check_is_not_replaced(
     let Some(status) = &app.status.source else {
         return Ok(());
     };
-    let request = app.metadata.annotations.get(ApplicationSource::SYNC);
-    let is_wanted = !chart.digest.is_empty() || request.is_some_and(|request| *request != status.request);
+    let is_wanted = !chart.digest.is_empty() || is_sync_requested(app);
     let pinned = |revision| ChartVersion::pinned(chart, revision).filter(|one| !one.digest.is_empty());
     if let Some((old, new)) = pinned(&status.revision).zip(pinned(revision))
         && !is_wanted

@@ -9,6 +9,7 @@ mod children;
 mod comparison;
 mod content;
 mod corrections;
+mod descendants;
 mod draft;
 mod drift;
 mod history;
@@ -20,6 +21,7 @@ mod pulled;
 mod record;
 mod removal;
 mod revisions;
+mod stopped;
 mod store;
 mod texts;
 mod unchanged;
@@ -42,11 +44,11 @@ pub use self::{
     verbs::{Recovery, change_values, get, roll_back, site_variables},
 };
 pub(crate) use self::{
-    children::is_stopped,
     drift::heal_chart,
     project::{Outline, StoredFile},
     prune::{Preview, Pruned, preview_pruning, prune, prune_conflicting, stop_predecessors},
     record::{Record, entry, forget, visible},
     revisions::{absorb, entries, is_absorbed},
+    stopped::is_stopped,
     verbs::{recover, stack_content},
 };

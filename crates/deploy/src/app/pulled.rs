@@ -10,7 +10,7 @@ use crate::release::{InstallOptions, Session};
 /// How long a server has to stop a pull.
 const WITHDRAWAL_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(15);
 
-/// Has the cluster install the source's revision now, and waits for that. A suspended source is resumed.
+/// Has the cluster install the source's revision now, and waits for that and for its descendants. A suspended source is resumed.
 ///
 /// # Errors
 /// If the pull fails.
@@ -33,7 +33,19 @@ pub async fn pull_now(ctx: &Context, app: &Application, options: &InstallOptions
             .is_some_and(|status| status.request == request)
     };
     let app = until(ctx, app, options, is_answered).await?;
-    let app = await_progress(ctx, app, options).await?;
+    let has_failed = !matches!(
+        app.sync_reason(),
+        "" | "Synced" | "Progressing" | "DependencyNotReady" | "Upgrading"
+    );
+    let app = if has_failed || app.children().next().is_none() {
+        await_progress(ctx, app, options).await?
+    } else {
+        Box::pin(super::descendants::sync(
+            &Session { ctx, options },
+            &app.metadata.key(),
+        ))
+        .await?
+    };
     conclude(ctx, &app, options, &["Synced"]).await
 }
 

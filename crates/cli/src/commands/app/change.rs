@@ -117,8 +117,14 @@ pub(super) async fn sync(args: &SyncArgs, ctx: &Context) -> anyhow::Result<()> {
         return app::sync(ctx, &app, &options).await;
     }
     ensure!(
-        !args.dry_run.is_on() && options.pruning == Pruning::default(),
-        "the cluster pulls {}: set keepDropped, deleteClaims or deleteDefinitions in its spec.source, and see `skep app diff` for drift",
+        !args.dry_run.is_on(),
+        "the cluster pulls {}, and a pull has no dry run: {} shows its drift",
+        args.name,
+        app.command("diff")
+    );
+    ensure!(
+        options.pruning == Pruning::default(),
+        "the cluster pulls {}: set keepDropped, deleteClaims or deleteDefinitions in its spec.source",
         args.name
     );
     app::pull_now(ctx, &app, &options).await

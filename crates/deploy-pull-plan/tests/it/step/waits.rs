@@ -10,6 +10,18 @@ fn installed() -> [Outcome; 2] {
 }
 
 #[test]
+fn the_request_of_a_parent_polls_at_once_and_forces_nothing() {
+    let mut site = Site::synced();
+    site.app
+        .metadata
+        .annotations
+        .insert("skep.io/sync".to_owned(), "poll-1".to_owned());
+    assert_eq!(site.reconcile(Ok("v1"), &[]), "poll, 180s");
+    assert!(site.age_max.is_zero());
+    assert_eq!(site.app.status.source.unwrap().request, "poll-1");
+}
+
+#[test]
 fn a_mistake_in_the_dependencies_shows_without_a_new_revision() {
     let mut site = Site::synced();
     site.source.depends_on = vec![ApplicationReference::default()];
@@ -163,7 +175,7 @@ fn install_tag(site: &mut Site, tag: &str, signed_at: i64) -> i64 {
     site.reconcile(Ok(&format!("refs/tags/v{tag}")), &[outcome]);
     site.last_pull
         .take()
-        .unwrap()
+        .expect("it has pulled")
         .not_before
         .map_or(0, Time::as_millis)
 }

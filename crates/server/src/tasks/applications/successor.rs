@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use skep_api::{Application, ApplicationSource, Job, ObjectMeta, Pod, PodPhase, ReleasePhase, Resource};
-use skep_deploy_pull_plan::{PullSpec, Reason, choose_revision, short_revision, unmet_dependency};
+use skep_deploy_pull_plan::{
+    PullSpec, Reason, choose_revision, is_sync_requested, short_revision, unmet_dependency,
+};
 use skep_state::State;
 use tokio::time::{Instant, sleep};
 
@@ -85,7 +87,7 @@ impl Successor<'_> {
             .source
             .as_ref()
             .filter(|source| source.site.is_empty())?;
-        let is_forced = requests(live)[0] != requests(self.app)[0];
+        let is_forced = requests(live)[0] != requests(self.app)[0] && is_sync_requested(live);
         if !is_forced
             && source
                 .window

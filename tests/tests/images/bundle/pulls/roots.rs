@@ -182,3 +182,45 @@ fn the_record_and_a_suspension_outlast_manifests_and_self_healing() {
     site.sync_root("root shop");
     assert_eq!(record(), before);
 }
+
+#[test]
+fn a_sync_judges_children_at_the_new_commit_and_a_needed_one_returns_with_its_objects() {
+    let site = Site::new(1);
+    let workstation = &site.workstation;
+    let host = site.git_host();
+    site.commit(&[
+        (
+            "root/db.yaml",
+            &child(&host, "db", "path: db").replace("{url", "{branch: main, url"),
+        ),
+        (
+            "root/web.yaml",
+            &child(&host, "web", "path: web, dependsOn: [{name: db}]"),
+        ),
+        ("root/misc.yaml", &child(&host, "misc", "path: misc")),
+        ("db/a.yaml", &map("db", "1")),
+        ("db/b.yaml", &map("moved", "1")),
+        ("web/a.yaml", &map("web", "1")),
+        ("misc/a.yaml", &map("misc", "1")),
+    ]);
+    site.add_root(&host, "");
+    let uids = || workstation.ok("skep get cm/db cm/moved -o jsonpath='{..uid}'");
+    let before = uids();
+    workstation.ok("git -C work rm -qr root/db.yaml db");
+    site.commit(&[("misc/b.yaml", &map("moved", "2"))]);
+    workstation.refuses(
+        "skep app sync root --timeout 90s",
+        "default/db is dropped by its parent",
+    );
+    workstation.has_maps("db=1 misc=1 moved=2 web=1");
+
+    // As the rollback of a bundle does, this brings back the revision that the child has installed.
+    workstation.ok("git -C work reset -q --hard HEAD~");
+    site.sync_root("db misc root web");
+    workstation.has_maps("db=1 misc=1 moved=1 web=1");
+    workstation.prints(
+        "skep get app db -o jsonpath='{.spec.objects[*].name}'",
+        &["db moved"],
+    );
+    assert_eq!(uids(), before);
+}
