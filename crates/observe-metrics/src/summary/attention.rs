@@ -312,8 +312,9 @@ impl Findings {
             let ready = failing(&app.status.conditions, Application::READY)
                 .filter(|ready| !["Progressing", "Empty"].contains(&ready.reason.as_str()));
             let synced = failing(&app.status.conditions, Application::SYNCED).filter(|synced| {
-                !["Suspended", "Progressing", "Waiting", "Upgrading", "Absent"]
-                    .contains(&synced.reason.as_str())
+                app.is_dropped()
+                    || !["Suspended", "Progressing", "Waiting", "Upgrading", "Absent"]
+                        .contains(&synced.reason.as_str())
             });
             if let Some(condition) = ready.or(synced) {
                 self.about(

@@ -2,7 +2,7 @@
 
 use expect_test::expect;
 use serde_json::json;
-use skep_api::{Certificate, Pod};
+use skep_api::{Application, Certificate, Pod};
 use skep_observe_metrics::{
     Summary, Window,
     summary::{Health, StoreHealth},
@@ -78,4 +78,17 @@ fn a_container_needs_attention_between_its_crashes_until_it_has_outlived_them() 
     for (restarts, code, seconds) in [(3, 1, 220), (2, 1, 110), (3, 255, 110), (3, 0, 110)] {
         assert_eq!(findings(restarts, code, seconds), []);
     }
+}
+
+#[test]
+fn a_dropped_child_needs_attention_and_a_suspended_application_does_not() {
+    let status = json!({ "conditions": [{ "type": "Synced", "status": "False", "reason": "Suspended" }] });
+    let metadata = json!({ "annotations": { Application::DROPPED_BY: "site/root" } });
+    let state = state([
+        object::<Application>("resting", json!({ "status": status })),
+        object::<Application>("left", json!({ "metadata": metadata, "status": status })),
+    ]);
+    let findings = Summary::of(&state, &Window::default(), at(10)).findings(&state, at(10));
+    let is_named = |name| findings.iter().any(|finding| finding.problem.contains(name));
+    assert_eq!(["default/resting", "default/left"].map(is_named), [false, true]);
 }
