@@ -183,10 +183,12 @@ impl<'a> Renderer<'a> {
         let content = self.read(&path).await.with_context(|| name.to_owned())?;
         let objects = yaml::manifests(&content).with_context(|| name.to_owned())?;
         for object in &objects {
-            ensure!(
-                object["kind"].is_string() && object["apiVersion"].is_string(),
-                "{name} is no manifest: move it, or leave it out with spec.source.directory.exclude"
-            );
+            for field in ["apiVersion", "kind"] {
+                ensure!(
+                    object[field].is_string(),
+                    "{name} is no manifest: a document lacks `{field}`; add that, or leave the file out with spec.source.directory.exclude"
+                );
+            }
             ensure!(
                 ["name", "generateName"]
                     .iter()
