@@ -10,6 +10,7 @@ use serde_json::json;
 use skep_api::{Application, ApplicationSource, Condition, Kind, ObjectKey, Resource, Time};
 use skep_client::{Context, ResourceId, errors, live, writes::request_id};
 use skep_deploy_pull_plan::{POLL_REQUEST, open_request};
+use skep_proto::InfoRequest;
 
 use super::{
     record::visible,
@@ -21,6 +22,9 @@ const POLL: Duration = Duration::from_secs(1);
 
 /// A child may have failed only because it has pulled before a sibling. This covers its next two attempts.
 const FAILURE_GRACE: Duration = Duration::from_secs(20);
+
+/// The first format whose servers know [`POLL_REQUEST`].
+const POLL_REQUEST_SINCE: u32 = 21;
 
 const NAMED_MAX: usize = 10;
 
@@ -112,7 +116,19 @@ fn is_installed(app: &Application) -> bool {
     matches!(app.sync_reason(), "Synced" | "Drifted" | "Absent")
 }
 
-async fn request_poll(ctx: &Context, app: &Application) -> anyhow::Result<()> {
+/// Does nothing in a cluster with older servers, which would take the request for a forced sync.
+pub(super) async fn request_poll(ctx: &Context, app: &Application) -> anyhow::Result<()> {
+    if ctx
+        .client()
+        .await?
+        .info(InfoRequest {})
+        .await?
+        .into_inner()
+        .format
+        < POLL_REQUEST_SINCE
+    {
+        return Ok(());
+    }
     let request = format!("{POLL_REQUEST}{}", request_id());
     let patch = json!({ "metadata": { "annotations": { ApplicationSource::SYNC: request } } });
     let id = ResourceId::new(Kind::Application, &app.metadata.namespace, &app.metadata.name);

@@ -4,7 +4,9 @@ use anyhow::{Context as _, anyhow, bail, ensure};
 use serde_json::{Value, json};
 use skep_api::{Application, ApplicationSource, Condition, Kind, ReleasePhase};
 use skep_client::{Context, ResourceId, live, writes::request_id};
+use skep_deploy_pull_plan::open_request;
 
+use super::descendants;
 use crate::release::{InstallOptions, Session};
 
 /// How long a server has to stop a pull.
@@ -40,11 +42,7 @@ pub async fn pull_now(ctx: &Context, app: &Application, options: &InstallOptions
     let app = if has_failed || app.children().next().is_none() {
         await_progress(ctx, app, options).await?
     } else {
-        Box::pin(super::descendants::sync(
-            &Session { ctx, options },
-            &app.metadata.key(),
-        ))
-        .await?
+        Box::pin(descendants::sync(&Session { ctx, options }, &app.metadata.key())).await?
     };
     conclude(ctx, &app, options, &["Synced"]).await
 }
@@ -54,10 +52,15 @@ pub async fn pull_now(ctx: &Context, app: &Application, options: &InstallOptions
 /// # Errors
 /// If the pull fails.
 pub async fn await_source(ctx: &Context, app: &Application, options: &InstallOptions) -> anyhow::Result<()> {
+    // The source is as before, but the rights of its account may be new.
+    if matches!(app.sync_reason(), "Failed" | "Misconfigured" | "Unreachable") {
+        descendants::request_poll(ctx, app).await?;
+    }
     let generation = app.metadata.generation;
     let is_answered = |app: &Application| {
         let wanted = app.spec.source.as_ref().map(ApplicationSource::fingerprint);
         app.metadata.generation >= generation
+            && open_request(app).is_none()
             && app.status.source.as_ref().map(|status| &status.observed) == wanted.as_ref()
     };
     let app = until(ctx, app, options, is_answered).await?;
