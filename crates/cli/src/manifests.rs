@@ -10,7 +10,7 @@ use skep_client::{
 };
 use skep_deploy::manifests;
 pub(crate) use skep_deploy::manifests::read_stdin;
-use skep_deploy_render::refuse_encrypted;
+use skep_deploy_render::refuse_bare_ciphertext;
 
 use crate::failures::Failures;
 
@@ -47,7 +47,7 @@ impl FileArgs {
         let mut documents = self.load(ctx, failures).await;
         documents.retain(|Document { origin, id, value }| {
             failures
-                .keep(refuse_encrypted(&format!("{origin}: {id}"), value))
+                .keep(refuse_bare_ciphertext(&format!("{origin}: {id}"), value))
                 .is_some()
         });
         documents

@@ -2,6 +2,7 @@
 //!
 //! The files are not trusted. None outside the tree is read, the tree is not changed, and everything remote comes through [`Remote`].
 
+mod ciphertext;
 mod directory;
 pub mod files;
 mod ignore;
@@ -18,10 +19,12 @@ pub mod values;
 mod variables;
 
 pub use self::{
+    ciphertext::{
+        refuse_bare_ciphertext, refuse_bare_ciphertext_in, refuse_encrypted, refuse_encrypted_objects,
+    },
     files::object_name,
     program::block_on,
     remote::{NotFetched, Offline, Remote},
     renderer::Renderer,
-    sops::{refuse_encrypted, refuse_encrypted_objects},
     source_type::{COMPOSE_FILES, source_type},
 };

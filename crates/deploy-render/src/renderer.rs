@@ -10,10 +10,10 @@ use serde_json::Value;
 use skep_api::{ApplicationSource, SourceType, yaml};
 
 use crate::{
-    Remote, directory,
+    Remote, ciphertext, directory,
     files::{self, KUSTOMIZATIONS, object_name, text},
     kustomize::drop_stray_namespace,
-    sops::{self, Sops},
+    sops::Sops,
     source_type::is_compose_file,
     stage::{Place, Stage},
     variables::Variables,
@@ -78,7 +78,7 @@ impl<'a> Renderer<'a> {
             self.complete(object).await.context(name)?;
         }
         if !self.is_preview {
-            sops::refuse_encrypted_objects(&objects)?;
+            ciphertext::refuse_encrypted_objects(&objects)?;
         }
         Ok(objects)
     }
@@ -97,7 +97,7 @@ impl<'a> Renderer<'a> {
             for document in &mut documents {
                 self.substitute(document)?;
                 if !self.is_preview {
-                    sops::refuse_encrypted("the file", document)?;
+                    ciphertext::refuse_encrypted("the file", document)?;
                 }
             }
             if documents == written {

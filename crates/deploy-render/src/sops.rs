@@ -10,9 +10,10 @@ use serde_json::{Value, json};
 use skep_api::yaml;
 use tokio::process::Command;
 
-use crate::{files, program};
-
-const MARK: &str = "ENC[AES256_GCM,data:";
+use crate::{
+    ciphertext::{MARK, from_base64, has_ciphertext, is_for_operator},
+    files, program,
+};
 
 /// The metadata that names no key.
 const SETTINGS: [&str; 11] = [
@@ -34,31 +35,6 @@ pub(crate) struct Sops<'a> {
     pub on_decrypted: &'a dyn Fn(&str),
     /// True leaves everything encrypted.
     pub is_off: bool,
-}
-
-/// Checks that an object, or a chart's values, hold no ciphertext of SOPS, also not in base64.
-///
-/// # Errors
-/// Names `what` and the field.
-pub fn refuse_encrypted(what: &str, document: &Value) -> anyhow::Result<()> {
-    match encrypted_field(document).filter(|_| !is_for_operator(document)) {
-        Some(field) => bail!(
-            "{what}: {} is encrypted with SOPS, and is not installed as it stands: \
-             use `sops decrypt`, or an application with spec.source.decryptionSecretName, which decrypts whole YAML, JSON, dotenv and binary files",
-            field.trim_start_matches('.')
-        ),
-        None => Ok(()),
-    }
-}
-
-/// Calls [`refuse_encrypted`] for each object.
-///
-/// # Errors
-/// Names the object and the field.
-pub fn refuse_encrypted_objects(objects: &[Value]) -> anyhow::Result<()> {
-    objects
-        .iter()
-        .try_for_each(|object| refuse_encrypted(&files::object_name(object), object))
 }
 
 impl Sops<'_> {
@@ -252,42 +228,6 @@ fn with_metadata(text: &str, is_json: bool, document: &Value) -> String {
         .filter(|text| !text.contains(['\u{85}', '\u{2028}', '\u{2029}']))
         .filter(|text| parse(text).as_ref() == Some(document))
         .unwrap_or_else(|| document.to_string())
-}
-
-/// An operator in the cluster decrypts these.
-fn is_for_operator(document: &Value) -> bool {
-    document["kind"] == "SopsSecret"
-}
-
-fn encrypted_field(value: &Value) -> Option<String> {
-    match value {
-        Value::Object(fields) => fields
-            .iter()
-            .find_map(|(key, field)| Some(format!(".{key}{}", encrypted_field(field)?))),
-        Value::Array(items) => items
-            .iter()
-            .enumerate()
-            .find_map(|(index, item)| Some(format!("[{index}]{}", encrypted_field(item)?))),
-        Value::String(text) => (has_ciphertext(text)
-            || from_base64(text).is_some_and(|text| has_ciphertext(&text)))
-        .then(String::new),
-        _ => None,
-    }
-}
-
-/// A script or a policy may have the mark alone.
-fn has_ciphertext(text: &str) -> bool {
-    let is_base64 = |c: char| c.is_ascii_alphanumeric() || "+/=".contains(c);
-    text.split(MARK)
-        .skip(1)
-        .any(|rest| rest.trim_start_matches(is_base64).starts_with(",iv:"))
-}
-
-fn from_base64(text: &str) -> Option<String> {
-    if text.len() < MARK.len() || text.contains(' ') {
-        return None;
-    }
-    files::decode(&BASE64_STANDARD.decode(text.replace(['\r', '\n'], "")).ok()?).ok()
 }
 
 #[cfg(test)]

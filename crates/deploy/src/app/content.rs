@@ -13,7 +13,7 @@ use skep_api::{
 };
 use skep_client::{Context, text::read_text};
 use skep_deploy_bundle::{Bundle, Chart, MANIFESTS};
-use skep_deploy_render::{object_name, refuse_encrypted, refuse_encrypted_objects};
+use skep_deploy_render::{object_name, refuse_bare_ciphertext, refuse_bare_ciphertext_in};
 use skep_image_registry::{Reference, digest_of};
 
 use super::project::StoredProject;
@@ -164,13 +164,13 @@ impl Content {
     }
 
     /// Fails if an object, a patch or a value of the site is encrypted with SOPS.
-    pub(crate) fn refuse_encrypted(&self) -> anyhow::Result<()> {
-        refuse_encrypted_objects(&self.manifests)?;
-        refuse_encrypted_objects(&self.patches).context("the site's patches")?;
+    pub(crate) fn refuse_bare_ciphertext(&self) -> anyhow::Result<()> {
+        refuse_bare_ciphertext_in(&self.manifests)?;
+        refuse_bare_ciphertext_in(&self.patches).context("the site's patches")?;
         for chart in &self.charts {
-            refuse_encrypted_objects(&self.rendered(chart)?)?;
+            refuse_bare_ciphertext_in(&self.rendered(chart)?)?;
         }
-        refuse_encrypted("the site's values", &serde_json::json!(self.values))
+        refuse_bare_ciphertext("the site's values", &serde_json::json!(self.values))
     }
 }
 

@@ -55,7 +55,7 @@ pub async fn change_values(
     let release = app.spec.deployed().context("no release is deployed")?;
     let mut content = store::read(ctx, app, release).await?;
     set_values(&mut content)?;
-    content.refuse_encrypted()?;
+    content.refuse_bare_ciphertext()?;
     let origin = Origin::next_of(app, release.method, release.rollback_source());
     release::install(ctx, Request::stored(origin, content), options).await
 }

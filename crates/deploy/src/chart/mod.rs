@@ -11,7 +11,7 @@ use anyhow::{Context as _, bail, ensure};
 use serde_json::Value;
 use skep_api::{Kind, names, yaml};
 use skep_client::{Context, reads::Listing, text::read_text};
-use skep_deploy_render::refuse_encrypted;
+use skep_deploy_render::refuse_bare_ciphertext;
 pub use skep_deploy_render::scratch::private_directory;
 
 pub use self::post_renderer::POST_RENDER_ERROR;
@@ -52,7 +52,7 @@ fn check_release(name: &str) -> anyhow::Result<()> {
 pub fn read_values(file: &str) -> anyhow::Result<Vec<u8>> {
     let text = read_text(file.as_ref())?;
     for values in yaml::chart_documents(&text).with_context(|| file.to_owned())? {
-        refuse_encrypted(file, &values)?;
+        refuse_bare_ciphertext(file, &values)?;
     }
     Ok(text.into())
 }

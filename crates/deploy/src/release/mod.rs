@@ -150,7 +150,7 @@ impl<'a> Installation<'a> {
         let mut content = request.content;
         // A release of the history has to stay usable for a rollback.
         if request.reuse == Reuse::None {
-            content.refuse_encrypted()?;
+            content.refuse_bare_ciphertext()?;
         }
         let mut charts = Vec::new();
         for chart in &content.charts {

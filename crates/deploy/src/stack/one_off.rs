@@ -17,7 +17,7 @@ use skep_client::{
     writes::{self, request_id, write_options},
 };
 use skep_deploy_compose::NO_ENTRYPOINT;
-use skep_deploy_render::refuse_encrypted_objects;
+use skep_deploy_render::refuse_bare_ciphertext_in;
 use skep_proto::Validation;
 
 use super::{
@@ -79,7 +79,7 @@ impl Services<'_> {
             survey.is_deployed || survey.running().is_empty(),
             "Compose or Swarm runs the project: take it over first, with `skep stack up --adopt`"
         );
-        refuse_encrypted_objects(&objects)?;
+        refuse_bare_ciphertext_in(&objects)?;
         let items: Vec<Item> = objects.into_iter().map(Item::new).collect::<Result<_, _>>()?;
         let runs_it = |item: &&Item| {
             item.containers()

@@ -3,7 +3,7 @@
 use skep_api::ApplicationObject;
 use skep_client::Context;
 use skep_deploy_compose::{Stack, Upload};
-use skep_deploy_render::refuse_encrypted_objects;
+use skep_deploy_render::refuse_bare_ciphertext_in;
 
 use super::{
     DeployOptions, Survey,
@@ -31,7 +31,7 @@ pub async fn deploy(
     options: DeployOptions,
     upload: impl AsyncFn(&Upload) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
-    refuse_encrypted_objects(&converted.objects)?;
+    refuse_bare_ciphertext_in(&converted.objects)?;
     warn_of_lost_edits(ctx, stack, &origin).await;
     let deploy = Deploy {
         options,

@@ -22,7 +22,7 @@ use skep_deploy::{
         unpacked::Unpacked,
     },
 };
-use skep_deploy_render::refuse_encrypted;
+use skep_deploy_render::refuse_bare_ciphertext;
 use tokio::process::Command;
 
 use self::helm_args::HelmArgs;
@@ -186,7 +186,7 @@ fn refuse_encrypted_values(helm: &HelmArgs) -> anyhow::Result<()> {
     for file in helm.values_files().filter(|file| Path::new(file).is_file()) {
         let text = read_text(Path::new(file)).unwrap_or_default();
         for values in yaml::chart_documents(&text).unwrap_or_default() {
-            refuse_encrypted(file, &values)?;
+            refuse_bare_ciphertext(file, &values)?;
         }
     }
     Ok(())

@@ -9,7 +9,7 @@ use skep_deploy::{
     app::{Origin, check_name},
     fleet::{Files, Release},
 };
-use skep_deploy_render::{object_name, refuse_encrypted_objects};
+use skep_deploy_render::{object_name, refuse_bare_ciphertext_in};
 
 use crate::{commands::bundle::TrustArgs, failures::Failures, manifests::FileArgs};
 
@@ -47,7 +47,7 @@ impl ReleaseArgs {
             "the files contain no objects"
         );
         for (file, documents) in &files {
-            refuse_encrypted_objects(documents).map_err(|error| error.context(file.clone()))?;
+            refuse_bare_ciphertext_in(documents).map_err(|error| error.context(file.clone()))?;
         }
         let mut origin = Origin::manifests(&self.arguments(&files));
         origin.app.clone_from(&self.app);

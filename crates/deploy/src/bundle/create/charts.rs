@@ -7,7 +7,7 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use skep_client::Context;
-use skep_deploy_render::refuse_encrypted_objects;
+use skep_deploy_render::refuse_bare_ciphertext_in;
 
 use crate::chart::{
     by_release,
@@ -72,7 +72,7 @@ impl ChartOptions {
             release.set_values(files, set.into_iter().map(str::to_owned).collect());
             let rendered = release.render(helm, &[]).await;
             rendered.with_context(|| format!("cannot render {}", release.chart.chart))?;
-            refuse_encrypted_objects(&release.objects).with_context(|| release.chart.chart.clone())?;
+            refuse_bare_ciphertext_in(&release.objects).with_context(|| release.chart.chart.clone())?;
         }
         Ok(releases)
     }

@@ -10,7 +10,7 @@ use skep_client::{
     Context, Header,
     documents::{check_names, explain_foreign},
 };
-use skep_deploy_render::{object_name, refuse_encrypted};
+use skep_deploy_render::{object_name, refuse_bare_ciphertext};
 
 pub(super) fn warn_of_secrets(objects: &[Value], ctx: &Context) {
     for secret in objects
@@ -35,7 +35,7 @@ pub fn check_manifest(origin: &str, document: Value, ctx: &Context) -> anyhow::R
         document["metadata"]["name"].is_string(),
         "{origin}: a {kind} lacks metadata.name"
     );
-    refuse_encrypted(&format!("{origin}: {}", object_name(&document)), &document)?;
+    refuse_bare_ciphertext(&format!("{origin}: {}", object_name(&document)), &document)?;
     let mut placed = document.clone();
     if kind.namespaced() && placed["metadata"]["namespace"].is_null() {
         placed["metadata"]["namespace"] = ctx.namespace().into();

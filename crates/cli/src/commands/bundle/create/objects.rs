@@ -6,7 +6,7 @@ use anyhow::{bail, ensure};
 use serde_json::Value;
 use skep_client::Context;
 use skep_deploy::bundle::create::check_manifest;
-use skep_deploy_render::refuse_encrypted_objects;
+use skep_deploy_render::refuse_bare_ciphertext_in;
 
 use crate::{commands::stack::ProjectArgs, failures::Failures, manifests::FileArgs};
 
@@ -71,7 +71,7 @@ pub(super) fn convert(files: &[PathBuf], project: &ProjectArgs, ctx: &Context) -
         !stack.mounts_directory,
         "a service mounts a directory of the project, which the site does not have: put these files into the image, or use a volume"
     );
-    refuse_encrypted_objects(&stack.objects)?;
+    refuse_bare_ciphertext_in(&stack.objects)?;
     eprintln!("Warning: whoever has the bundle can read the services' variables, also those from .env");
     Ok(stack.objects)
 }
