@@ -326,7 +326,9 @@ proptest! {
         let written = quantity.to_string();
         let again: Quantity = written.parse().unwrap();
         prop_assert_eq!(again, quantity, "{} {}", text, written);
-        prop_assert_eq!(again.to_string(), written);
+        let loses_its_family = text.ends_with('i') && written.ends_with("000");
+        let expected = if loses_its_family { Quantity::from_units(quantity.units()).to_string() } else { written };
+        prop_assert_eq!(again.to_string(), expected);
     }
 
     #[test]
@@ -359,4 +361,11 @@ proptest! {
         let document = json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": { "name": "c" }, "data": data });
         check_accepted(&decode(document, Validation::Strict).unwrap().object)?;
     }
+}
+
+/// As `kubectl set resources --local` writes them.
+#[test]
+fn a_binary_quantity_that_is_written_without_a_suffix_is_read_as_decimal() {
+    let written = ["687.5Ki", "704000"].map(|text| text.parse::<Quantity>().unwrap().to_string());
+    assert_eq!(written, ["704000", "704k"]);
 }
