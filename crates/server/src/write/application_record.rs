@@ -6,6 +6,10 @@ use super::edit::Edit;
 
 /// Gives `new` the record of the live object, if the edit writes a manifest.
 pub(super) fn keep(edit: &Edit, manager: &str, live: Option<&Object>, new: &mut Application) {
+    // There is no record to protect, and no pull will write one.
+    if live.is_none() && new.spec.source.is_none() {
+        return;
+    }
     let empty = Application::default();
     let live = live.and_then(Application::from_object).unwrap_or(&empty);
     if !is_manifest(edit, manager, live) {
