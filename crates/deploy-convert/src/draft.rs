@@ -44,7 +44,7 @@ const INSTEAD: [(&str, &str); 8] = [
 
 pub(crate) struct Draft<'a> {
     pub object: &'a Value,
-    /// Where the object is written.
+    /// The path of the object's manifest.
     pub file: &'a str,
     /// A patch states only some fields, and gets no defaults.
     pub is_patch: bool,

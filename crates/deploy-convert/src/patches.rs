@@ -86,7 +86,7 @@ impl Converter<'_> {
         ))
     }
 
-    /// One replacement, or a list of them.
+    /// Converts a kustomization's `replacements`: one entry or a list.
     pub(crate) fn replacements(&self, replacement: &mut Value, file: &str, notes: &mut Notes) {
         if let Value::Array(all) = replacement {
             return all.iter_mut().for_each(|one| self.replacements(one, file, notes));

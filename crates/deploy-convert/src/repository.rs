@@ -15,7 +15,7 @@ use tokio::process::Command;
 
 use crate::json;
 
-/// All paths are from its root.
+/// A Git working tree. Paths are relative to its root.
 #[derive(Debug, Default)]
 pub struct Repository {
     pub(crate) root: PathBuf,

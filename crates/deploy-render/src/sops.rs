@@ -157,7 +157,7 @@ impl Sops<'_> {
 
     /// As in Flux, the unencrypted fields may have been edited. Each encrypted value is still authenticated, with its path.
     async fn run(&self, input: &str, from: &str, to: &str) -> anyhow::Result<Vec<u8>> {
-        // Other identities would have sops run plugins.
+        // Only native age keys: an `AGE-PLUGIN-` identity would make sops run a program.
         let lines = self.keys.iter().flat_map(|file| file.lines()).map(str::trim);
         let identities = Vec::from_iter(lines.filter(|line| line.starts_with("AGE-SECRET-KEY-")));
         ensure!(
@@ -187,7 +187,7 @@ impl Sops<'_> {
         let output = program::run(&mut command, input.as_bytes())
             .await
             .context("cannot run sops")?;
-        // Its messages may quote a value or a key.
+        // Standard error is discarded, as sops may quote a value or a key.
         match output.status.code() {
             Some(0) => Ok(output.stdout),
             Some(128) => bail!(

@@ -30,7 +30,7 @@ const ROOTS: &str = ".skep";
 pub struct Rewritten {
     /// The number of files that were changed or deleted.
     pub files: usize,
-    /// One for each cluster.
+    /// The root application of each cluster.
     pub roots: Vec<Root>,
     /// The settings that do not carry over.
     pub notes: Notes,

@@ -198,7 +198,7 @@ impl Recorder<'_> {
             self.site.add(&object, namespace).ok();
             if takes_snapshot(&object) {
                 self.enqueue(&object, namespace)?;
-                // Its values would pass for containers.
+                // The search for images would mistake an Application's Helm values for containers.
                 object["spec"].take();
             }
             self.objects.push(object);

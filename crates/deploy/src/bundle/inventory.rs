@@ -19,7 +19,7 @@ pub struct Inventory {
 }
 
 impl Inventory {
-    /// Its name in a bundle.
+    /// The inventory's file name in a bundle.
     pub(super) const FILE: &str = "inventory.json";
 
     /// Adds the objects of an application, by default in `namespace`; none if it could not be rendered.
