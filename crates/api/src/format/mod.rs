@@ -18,7 +18,7 @@ use self::table::BUILT_IN;
 use crate::{Object, rollout};
 
 /// The newest format that this program supports.
-pub const NEWEST: u32 = 21;
+pub const NEWEST: u32 = 22;
 
 /// The oldest format that this program supports.
 pub const OLDEST: u32 = 1;

@@ -274,4 +274,5 @@ pub(super) const SINCE: &[(u32, &[&str])] = &[
             "SourceStatus.type",
         ],
     ),
+    (22, &[]),
 ];

@@ -22,14 +22,14 @@ pub const GATEWAYS_SINCE: u32 = 10;
 pub const METALLB_SINCE: u32 = 11;
 
 /// A replica refuses objects of a kind that it lacks, so another kind needs another format.
-const FILES: [(u32, &str); 3] = [
+const FILES: &[(u32, &str)] = &[
     (GATEWAYS_SINCE, include_str!("gateway.yaml")),
     (METALLB_SINCE, include_str!("metallb.yaml")),
     (crate::csi::SINCE, include_str!("snapshots.yaml")),
 ];
 
-static ALL: LazyLock<[(u32, Vec<Definition>); 3]> =
-    LazyLock::new(|| FILES.map(|(since, text)| (since, read(text))));
+static ALL: LazyLock<Vec<(u32, Vec<Definition>)>> =
+    LazyLock::new(|| FILES.iter().map(|(since, text)| (*since, read(text))).collect());
 
 /// The definitions that a format has.
 pub(super) fn of_format(format: u32) -> impl Iterator<Item = &'static Definition> {
