@@ -78,6 +78,16 @@ pub fn requested_beyond(object: &Object, format: u32) -> Option<Newer> {
         let since = rollout::TRAFFIC_SINCE;
         return Some(Newer { field, since });
     }
+    if let Object::StorageClass(class) = object
+        && format < crate::IoLimits::SINCE
+        && class
+            .driver()
+            .is_some_and(|driver| crate::IoLimits::of(driver, &class.parameters).is_some())
+    {
+        let field = "the parameter iops or throughput".to_owned();
+        let since = crate::IoLimits::SINCE;
+        return Some(Newer { field, since });
+    }
     if format < KUBERNETES_1_36_SINCE && has_own_restart_policy(object) {
         let field = "the restartPolicy of a container".to_owned();
         let since = KUBERNETES_1_36_SINCE;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Node, ObjectMeta, is_default};
+use crate::{Node, ObjectMeta, Quantity, is_default};
 
 /// Describes how volumes are provisioned for the claims that name it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -15,7 +15,7 @@ pub struct StorageClass {
     pub metadata: ObjectMeta,
     /// `skep.io/local`, `skep.io/replicated`, `skep.io/nfs`, `skep.io/docker`, or `kubernetes.io/no-provisioner` for volumes that are created by hand.
     pub provisioner: String,
-    /// Of skep.io/local: `limit` (auto, loop, none), `path`. Of skep.io/replicated: `path`, `rebuildAfter`. Of skep.io/nfs: `server`,
+    /// Of skep.io/local: `limit` (auto, loop, none), `path`, `iops`, `throughput`. Of skep.io/replicated: `path`, `rebuildAfter`. Of skep.io/nfs: `server`,
     /// `share`. Of skep.io/docker: `driver`, `scope` (node, cluster), `opt.NAME`.
     #[serde(skip_serializing_if = "is_default")]
     pub parameters: BTreeMap<String, String>,
@@ -118,6 +118,30 @@ impl StorageDriver {
     /// True if the volumes that have these parameters are a file system in a file, whose room is reserved at once.
     pub fn is_image(self, parameters: &BTreeMap<String, String>) -> bool {
         self == Self::Replicated || parameters.get("limit").is_some_and(|limit| limit == "loop")
+    }
+}
+
+/// The limits of a volume's reads, and separately of its writes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct IoLimits {
+    /// Operations per second.
+    pub iops: Option<i64>,
+    /// Bytes per second.
+    pub throughput: Option<i64>,
+}
+
+impl IoLimits {
+    /// The first format with these parameters.
+    pub const SINCE: u32 = 22;
+
+    /// The limits in the parameters of a class, or the attributes of a volume; `None` if there is none.
+    pub fn of(driver: StorageDriver, parameters: &BTreeMap<String, String>) -> Option<Self> {
+        let rate = |name: &str| Some(parameters.get(name)?.parse::<Quantity>().ok()?.units());
+        let limits = Self {
+            iops: rate("iops"),
+            throughput: rate("throughput"),
+        };
+        (driver == StorageDriver::Local && limits != Self::default()).then_some(limits)
     }
 }
 

@@ -4,8 +4,8 @@ use super::{
     APIService, AddressPool, AlertPolicy, Application, BackupSchedule, Certificate,
     CertificateSigningRequest, ClusterIssuer, ClusterRole, ClusterRoleBinding, ConfigMap, ControllerRevision,
     CronJob, CustomResourceDefinition, DaemonSet, Deployment, EgressPolicy, EndpointSlice, Endpoints, Event,
-    ExternalSecret, HorizontalPodAutoscaler, Image, ImagePolicy, Ingress, IngressClass, Issuer, Job,
-    LimitRange, MutatingAdmissionPolicy, MutatingAdmissionPolicyBinding, MutatingWebhookConfiguration,
+    ExternalSecret, HorizontalPodAutoscaler, HostDevice, Image, ImagePolicy, Ingress, IngressClass, Issuer,
+    Job, LimitRange, MutatingAdmissionPolicy, MutatingAdmissionPolicyBinding, MutatingWebhookConfiguration,
     Namespace, NetworkPolicy, Node, NodePool, PersistentVolume, PersistentVolumeClaim, Pod,
     PodDisruptionBudget, PodSecurityConfiguration, PodTemplate, PriorityClass, ReplicaSet,
     ReplicationController, ResourceQuota, Role, RoleBinding, RuntimeClass, ScanReport, SealedSecret, Secret,
@@ -52,6 +52,9 @@ kinds! {
         row("workloadtiers", "workloadtier").short(&["tier", "tiers"]).api("skep.io/v1").cluster_scoped();
     /// A machine that runs pods.
     Node: Node { status } = row("nodes", "node").short(&["no"]).cluster_scoped();
+    /// Hardware that pods request by name.
+    HostDevice: HostDevice { status } =
+        row("hostdevices", "hostdevice").api("skep.io/v1").cluster_scoped().yields_name().since(22);
     /// An image in the cluster's registry.
     Image: Image = row("images", "image").api("skep.io/v1").cluster_scoped().yields_name().since(6);
     /// The vulnerabilities that a scanner found in an image.

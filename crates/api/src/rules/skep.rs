@@ -2,9 +2,9 @@
 
 use crate::{
     AddressPool, AlertPolicy, Application, ApplicationRelease, BackupSchedule, EgressPolicy, ExternalSecret,
-    Image, ImagePolicy, NodePool, PodSecurityConfiguration, ScanReport, SealedSecret, SecretSource,
-    TelemetryExport, Upgrade, WorkloadTier, default, errors::Errors, kind::Rules, names, path::Path,
-    validate,
+    HostDevice, Image, ImagePolicy, NodePool, PodSecurityConfiguration, ScanReport, SealedSecret,
+    SecretSource, TelemetryExport, Upgrade, WorkloadTier, default, errors::Errors, kind::Rules, names,
+    path::Path, validate,
 };
 
 impl Rules for AddressPool {
@@ -72,6 +72,12 @@ impl Rules for Application {
 impl Rules for BackupSchedule {
     fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
         validate::backup_schedule::check(&self.spec, &root.field("spec"), errors);
+    }
+}
+
+impl Rules for HostDevice {
+    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
+        validate::host_device::check(self, root, errors);
     }
 }
 

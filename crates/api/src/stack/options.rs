@@ -46,7 +46,7 @@ pub struct ContainerOptions {
     /// How long the data under the image's `VOLUME`s lasts.
     #[serde(skip_serializing_if = "is_default")]
     pub image_volumes: Lifetime,
-    /// Devices of the node. The pod has to list each as a `hostPath` volume.
+    /// Devices of the node. The pod has to list each as a `hostPath` volume, or to request it.
     #[serde(skip_serializing_if = "is_default")]
     pub devices: Vec<Device>,
 }
@@ -55,7 +55,7 @@ pub struct ContainerOptions {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Device {
-    /// Its path on the node.
+    /// Its path on the node, or the resource of a HostDevice.
     pub source: String,
     /// Its path in the container.
     pub target: String,

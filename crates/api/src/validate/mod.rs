@@ -22,6 +22,7 @@ pub(crate) mod endpoints;
 mod env;
 pub(crate) mod event;
 mod failure_policy;
+pub(crate) mod host_device;
 pub(crate) mod image;
 pub(crate) mod image_policy;
 pub(crate) mod ingress;

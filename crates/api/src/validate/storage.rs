@@ -1,6 +1,6 @@
 //! Validates storage classes and persistent volumes.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, ops::RangeInclusive};
 
 use super::{
     affinity,
@@ -234,7 +234,7 @@ fn csi(source: &CsiVolumeSource, path: &Path<'_>, errors: &mut Errors) {
 fn parameters(driver: StorageDriver, all: &BTreeMap<String, String>, path: &Path<'_>, errors: &mut Errors) {
     use StorageDriver::{Docker, Local, Nfs, Replicated};
     let (known, required): (&str, &[&str]) = match driver {
-        Local => ("limit and path", &[]),
+        Local => ("limit, path, iops and throughput", &[]),
         Replicated => ("path and rebuildAfter", &[]),
         Nfs => ("server and share", &["server", "share"]),
         Docker => ("driver, scope and opt.NAME", &[]),
@@ -249,6 +249,26 @@ fn parameters(driver: StorageDriver, all: &BTreeMap<String, String>, path: &Path
         let path = path.key(name);
         match (driver, name.as_str()) {
             (Local, "limit") => choice(value, &["auto", "loop", "none"], &path, errors),
+            (Local, "iops" | "throughput") if !driver.is_image(all) => {
+                errors.invalid(
+                    &path,
+                    "needs a block device for each volume: add the parameter `limit: loop`",
+                );
+            }
+            (Local, "iops") => rate(
+                value,
+                10..=1_000_000_000,
+                "operations per second from 10 to 1G, such as 3000",
+                &path,
+                errors,
+            ),
+            (Local, "throughput") => rate(
+                value,
+                65_536..=(1 << 40),
+                "bytes per second from 64Ki to 1Ti, such as 125Mi",
+                &path,
+                errors,
+            ),
             (Local | Replicated, "path") | (Nfs, "share") => absolute_path(value, &path, errors),
             (Replicated, StorageDriver::REBUILD_AFTER) => {
                 if duration::parse(value).is_err() {
@@ -266,6 +286,15 @@ fn parameters(driver: StorageDriver, all: &BTreeMap<String, String>, path: &Path
                 format!("is no parameter of {}, which has {known}", driver.name()),
             ),
         }
+    }
+}
+
+fn rate(value: &str, range: RangeInclusive<i64>, expected: &str, path: &Path<'_>, errors: &mut Errors) {
+    if !value
+        .parse::<Quantity>()
+        .is_ok_and(|rate| range.contains(&rate.units()))
+    {
+        errors.invalid(path, format!("`{value}` must be {expected}"));
     }
 }
 

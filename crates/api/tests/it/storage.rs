@@ -37,7 +37,7 @@ fn mistakes_are_named_with_their_remedies() {
         spec.accessModes: is missing; write for example [ReadWriteOnce]
         spec.resources.requests[storage]: is missing; write for example 10Gi
         parameters[limit]: `hard` is not one of auto, loop, none
-        parameters[size]: is no parameter of skep.io/local, which has limit and path
+        parameters[size]: is no parameter of skep.io/local, which has limit, path, iops and throughput
         parameters[share]: is missing; skep.io/nfs needs server and share
         parameters[server]: `-o x` must consist of lower-case letters, digits, `-` and `.`, and each part between dots must start and end with a letter or digit
         spec.capacity[storage]: is missing; write for example 10Gi
