@@ -47,6 +47,7 @@ pub mod rollout;
 mod rules;
 mod schedule;
 pub mod schema;
+pub mod secret_operators;
 mod selector;
 mod send_sync;
 mod shared;

@@ -81,7 +81,7 @@ fn blocks(rule: &ScanRule, one: &Vulnerability) -> bool {
         && !rule.ignore.contains(&one.id)
 }
 
-fn finding(one: &Vulnerability) -> String {
+pub(crate) fn finding(one: &Vulnerability) -> String {
     let fix = match one.fixed_version.as_str() {
         "" => "no fix".to_owned(),
         version => format!("fixed in {version}"),

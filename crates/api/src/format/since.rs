@@ -274,5 +274,16 @@ pub(super) const SINCE: &[(u32, &[&str])] = &[
             "SourceStatus.type",
         ],
     ),
-    (22, &[]),
+    (
+        22,
+        &[
+            "ApplicationSource.notation",
+            "ScanReportSpec.allPackages",
+            "ScanReportSpec.imageIDs",
+            "ScanReportSpec.packages",
+            "SecretSourceSpec.aws",
+            "SignatureRule.notation",
+            "Vulnerability.aliases",
+        ],
+    ),
 ];

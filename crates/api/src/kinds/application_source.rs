@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::{
-    ChartSource, DirectoryOptions, GitSource, HelmOptions, Kind, ObjectKey, Schedule, SourceType,
-    SubstituteReference, Time, duration, is_default,
+    ChartSource, DirectoryOptions, GitSource, HelmOptions, Kind, NotationTrust, ObjectKey, Schedule,
+    SourceType, SubstituteReference, Time, duration, is_default,
 };
 
 /// Where the cluster fetches releases: one of `git`, `oci`, `chart`, `bundle`, `channel` and `folder`. A source that is away or empty deletes nothing.
@@ -50,6 +50,9 @@ pub struct ApplicationSource {
     /// Public keys, of which one must have signed: those of SSH or OpenPGP for commits, PEM for artifacts and bundles. Bundles need one.
     #[serde(skip_serializing_if = "is_default")]
     pub keys: Vec<String>,
+    /// For `oci`: the signers of `notation sign`. With `keys` too, one signature of either program is enough.
+    #[serde(skip_serializing_if = "is_default")]
+    pub notation: Option<NotationTrust>,
     /// A Secret with `username` and `password`, or `identity` and `known_hosts`; with `ca.crt`; with the token `webhook`.
     #[serde(skip_serializing_if = "is_default")]
     pub secret_name: String,

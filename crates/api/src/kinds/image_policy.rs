@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{LabelSelector, ObjectMeta, VulnerabilitySeverity, duration, image::Reference, is_default};
+use crate::{
+    LabelSelector, NotationTrust, ObjectMeta, VulnerabilitySeverity, duration, image::Reference, is_default,
+};
 
 /// Restricts the images of pods. An image has to pass every policy that applies to it: on admission, and on its node before
 /// each start.
@@ -40,7 +42,7 @@ pub struct ImagePolicySpec {
     /// Resolves a tag on admission and appends its digest to the image. Implied by `signatures` and `scan`.
     #[serde(skip_serializing_if = "is_default")]
     pub pin_digests: bool,
-    /// Requires a cosign signature.
+    /// Requires a signature of cosign or Notation.
     #[serde(skip_serializing_if = "is_default")]
     pub signatures: Option<SignatureRule>,
     /// Requires a ScanReport, which `skep image report` uploads.
@@ -59,13 +61,17 @@ pub enum ImagePolicyMode {
     Warn,
 }
 
-/// The accepted signers.
+/// The accepted signers. One signature of either program is enough.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 pub struct SignatureRule {
     /// Public keys in PEM, as in `cosign.pub`: ECDSA P-256 or RSA. A signature by one of them is enough.
+    #[serde(skip_serializing_if = "is_default")]
     pub public_keys: Vec<String>,
+    /// The signers of `notation sign`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub notation: Option<NotationTrust>,
 }
 
 /// Limits for an image's scan report.
@@ -81,7 +87,7 @@ pub struct ScanRule {
     /// Tolerates vulnerabilities that have no fix.
     #[serde(skip_serializing_if = "is_default")]
     pub ignore_unfixed: bool,
-    /// IDs of tolerated vulnerabilities.
+    /// IDs of tolerated vulnerabilities. An advisory is also tolerated if all its CVE numbers are listed.
     #[serde(skip_serializing_if = "is_default")]
     pub ignore: Vec<String>,
 }

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{ObjectKey, ObjectMeta, Time, image::Digest, is_default};
 
-/// The latest scan of an image, named after its digest: `sha256-HEX`. `skep image report` makes it from the JSON of Trivy or Grype.
+/// The latest scan of an image, named after its digest: `sha256-HEX`. `skep image report` makes it from the JSON of Trivy, Grype, Clair or Snyk.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
@@ -35,6 +35,15 @@ pub struct ScanReportSpec {
     /// The number of further findings, none more severe than any that is listed.
     #[serde(skip_serializing_if = "is_default")]
     pub omitted: i32,
+    /// Other digests by which engines know the image, such as that of its config. Only `skep image find` reads them.
+    #[serde(skip_serializing_if = "is_default", rename = "imageIDs")]
+    pub image_ids: Vec<String>,
+    /// Packages in the image, as `NAME@VERSION`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub packages: Vec<String>,
+    /// True if `packages` has all that the scanner found, not only vulnerable ones.
+    #[serde(skip_serializing_if = "is_default")]
+    pub all_packages: bool,
 }
 
 /// A finding of a scanner.
@@ -44,6 +53,9 @@ pub struct ScanReportSpec {
 pub struct Vulnerability {
     /// A CVE number, or the ID of another advisory.
     pub id: String,
+    /// The CVE numbers that another advisory covers.
+    #[serde(skip_serializing_if = "is_default")]
+    pub aliases: Vec<String>,
     /// The scanner's rating.
     pub severity: VulnerabilitySeverity,
     /// An affected package.
@@ -72,6 +84,9 @@ pub enum VulnerabilitySeverity {
 }
 
 impl ScanReport {
+    /// The first format with packages, aliases and image IDs.
+    pub const INVENTORY_SINCE: u32 = 22;
+
     /// The most findings that a report lists.
     pub const VULNERABILITIES_MAX: usize = 5000;
 

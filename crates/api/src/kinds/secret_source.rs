@@ -15,7 +15,7 @@ pub struct SecretSource {
     pub spec: SecretSourceSpec,
 }
 
-/// Desired state of a secret source. Exactly one of `vault`, `directory` and `program` is set.
+/// Desired state of a secret source. Exactly one of `vault`, `aws`, `directory` and `program` is set.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
@@ -28,6 +28,9 @@ pub struct SecretSourceSpec {
     /// A KV secrets engine, version 2, of Vault or OpenBao.
     #[serde(skip_serializing_if = "is_default")]
     pub vault: Option<VaultSource>,
+    /// AWS Secrets Manager.
+    #[serde(skip_serializing_if = "is_default")]
+    pub aws: Option<AwsSource>,
     /// A directory on every server, within one that `--secret-directory` allows.
     #[serde(skip_serializing_if = "is_default")]
     pub directory: String,
@@ -74,6 +77,26 @@ pub struct VaultAppRole {
     pub secret_ref: CredentialReference,
 }
 
+/// AWS Secrets Manager in one region. The credentials of the server's own machine are never used.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default, rename_all = "camelCase")]
+pub struct AwsSource {
+    /// The region, such as `eu-central-1`.
+    pub region: String,
+    /// A URL without a path in place of the region's, such as that of a VPC endpoint.
+    #[serde(skip_serializing_if = "is_default")]
+    pub endpoint: String,
+    /// The ID of an access key.
+    #[serde(rename = "accessKeyIDSecretRef")]
+    pub access_key_id_secret_ref: CredentialReference,
+    /// The secret of that access key.
+    pub secret_access_key_secret_ref: CredentialReference,
+    /// The session token of temporary credentials.
+    #[serde(skip_serializing_if = "is_default")]
+    pub session_token_secret_ref: Option<CredentialReference>,
+}
+
 /// A value of a Secret in any namespace.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
@@ -106,6 +129,27 @@ impl SecretSourceSpec {
         let vault = self.vault.as_ref()?;
         let secret_id = vault.app_role.as_ref().map(|role| &role.secret_ref);
         secret_id.or(vault.token_secret_ref.as_ref())
+    }
+
+    /// All values of Secrets with which servers authenticate.
+    pub fn credentials(&self) -> impl Iterator<Item = &CredentialReference> {
+        let of_aws = self.aws.iter().flat_map(|aws| {
+            [&aws.access_key_id_secret_ref, &aws.secret_access_key_secret_ref]
+                .into_iter()
+                .chain(&aws.session_token_secret_ref)
+        });
+        self.credential().into_iter().chain(of_aws)
+    }
+}
+
+impl AwsSource {
+    /// The URL of a service such as `secretsmanager`: the endpoint, or the region's if that is empty.
+    pub fn url(service: &str, region: &str, endpoint: &str) -> String {
+        match endpoint.trim_end_matches('/') {
+            "" if region.starts_with("cn-") => format!("https://{service}.{region}.amazonaws.com.cn"),
+            "" => format!("https://{service}.{region}.amazonaws.com"),
+            endpoint => endpoint.to_owned(),
+        }
     }
 }
 

@@ -85,6 +85,13 @@ pub(crate) fn check(source: &ApplicationSource, path: &Path<'_>, errors: &mut Er
         errors.about(&files.index(index), file, misplaced.or_else(|| relative(file)));
     }
     keys(source, &path.field("keys"), errors);
+    match &source.notation {
+        Some(_) if source.oci.is_empty() => {
+            errors.forbidden(&path.field("notation"), "is only for oci: use keys");
+        }
+        Some(trust) => super::image_policy::notation(trust, &path.field("notation"), errors),
+        None => {}
+    }
     if let Some(source) = &source.git {
         git(source, &path.field("git"), errors);
     }

@@ -22,6 +22,8 @@ pub(crate) fn check(report: &ScanReport, root: &Path<'_>, errors: &mut Errors) {
     }
     text(&spec.image, &path.field("image"), errors);
     text(&spec.scanner, &path.field("scanner"), errors);
+    texts(&spec.image_ids, &path.field("imageIDs"), errors);
+    texts(&spec.packages, &path.field("packages"), errors);
     meta::non_negative(i64::from(spec.omitted), &path.field("omitted"), errors);
     let list = path.field("vulnerabilities");
     let count = spec.vulnerabilities.len();
@@ -38,8 +40,15 @@ pub(crate) fn check(report: &ScanReport, root: &Path<'_>, errors: &mut Errors) {
             errors.required(&path.field("id"), "is missing; write the CVE number");
         }
         text(&one.id, &path.field("id"), errors);
+        texts(&one.aliases, &path.field("aliases"), errors);
         text(&one.package, &path.field("package"), errors);
         text(&one.fixed_version, &path.field("fixedVersion"), errors);
+    }
+}
+
+fn texts(values: &[String], path: &Path<'_>, errors: &mut Errors) {
+    for (index, value) in values.iter().enumerate() {
+        text(value, &path.index(index), errors);
     }
 }
 

@@ -7,8 +7,8 @@ use http::Uri;
 
 use super::meta;
 use crate::{
-    CredentialReference, ExternalSecretData, ExternalSecretSpec, ObjectMeta, SealedSecretSpec, Secret,
-    SecretSourceSpec, SecretTemplate, VaultSource, duration, errors::Errors, names, path::Path,
+    AwsSource, CredentialReference, ExternalSecretData, ExternalSecretSpec, ObjectMeta, SealedSecretSpec,
+    Secret, SecretSourceSpec, SecretTemplate, VaultSource, duration, errors::Errors, names, path::Path,
 };
 
 /// Each entry costs a request to the source, or an RSA decryption.
@@ -41,11 +41,12 @@ pub(crate) fn source(spec: &SecretSourceSpec, path: &Path<'_>, errors: &mut Erro
     );
     let set = [
         spec.vault.is_some(),
+        spec.aws.is_some(),
         !spec.directory.is_empty(),
         !spec.program.is_empty(),
     ];
     if set.into_iter().filter(|is_set| *is_set).count() != 1 {
-        errors.invalid(path, "needs exactly one of vault, directory and program");
+        errors.invalid(path, "needs exactly one of vault, aws, directory and program");
     }
     for (field, file) in [("directory", &spec.directory), ("program", &spec.program)] {
         let is_plain = file.starts_with('/')
@@ -60,6 +61,9 @@ pub(crate) fn source(spec: &SecretSourceSpec, path: &Path<'_>, errors: &mut Erro
     }
     if let Some(source) = &spec.vault {
         vault(source, &path.field("vault"), errors);
+    }
+    if let Some(source) = &spec.aws {
+        aws(source, &path.field("aws"), errors);
     }
 }
 
@@ -134,6 +138,33 @@ fn vault(vault: &VaultSource, path: &Path<'_>, errors: &mut Errors) {
             credential(&role.secret_ref, &path.field("secretRef"), errors);
         }
         _ => errors.invalid(path, "needs exactly one of tokenSecretRef and appRole"),
+    }
+}
+
+fn aws(aws: &AwsSource, path: &Path<'_>, errors: &mut Errors) {
+    if aws.region.is_empty() || names::dns_label(&aws.region).is_some() {
+        errors.invalid(&path.field("region"), "must be a region such as eu-central-1");
+    }
+    let is_origin = |url: Uri| matches!(url.scheme_str(), Some("http" | "https")) && url.path() == "/";
+    let is_valid = aws.endpoint.parse().is_ok_and(is_origin) && !aws.endpoint.contains(['?', '#', '@']);
+    if !aws.endpoint.is_empty() && !is_valid {
+        errors.invalid(
+            &path.field("endpoint"),
+            "must be a URL without user, path and query, such as https://secrets.internal",
+        );
+    }
+    credential(
+        &aws.access_key_id_secret_ref,
+        &path.field("accessKeyIDSecretRef"),
+        errors,
+    );
+    credential(
+        &aws.secret_access_key_secret_ref,
+        &path.field("secretAccessKeySecretRef"),
+        errors,
+    );
+    if let Some(token) = &aws.session_token_secret_ref {
+        credential(token, &path.field("sessionTokenSecretRef"), errors);
     }
 }
 

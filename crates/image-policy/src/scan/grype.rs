@@ -60,7 +60,7 @@ pub(super) fn parse(text: &str) -> Result<Scan, ParseScanError> {
                     .map_err(|_| ParseScanError::NoTime("descriptor.timestamp"))?,
             ),
             vulnerabilities: report.matches.iter().map(finding).collect::<Result<_, _>>()?,
-            omitted: 0,
+            ..ScanReportSpec::default()
         },
     })
 }

@@ -1,6 +1,7 @@
 //! Converts the JSON of Trivy and Grype to [`ScanReport`]s.
 
 mod grype;
+mod search;
 mod trivy;
 
 use std::{cmp::Reverse, collections::BTreeSet};
@@ -8,6 +9,8 @@ use std::{cmp::Reverse, collections::BTreeSet};
 use serde::{Deserialize, de::IgnoredAny};
 use skep_api::{ObjectMeta, ScanReport, ScanReportSpec, Vulnerability, VulnerabilitySeverity};
 use skep_image_registry::Digest;
+
+pub use self::search::search;
 
 /// With the longest list of findings, a report has to stay below the size limit of objects.
 const TEXT_BYTES_MAX: usize = 40;
@@ -97,6 +100,7 @@ fn vulnerability(
     };
     Ok(Vulnerability {
         id: printable(id),
+        aliases: Vec::new(),
         severity,
         package: printable(package),
         fixed_version: printable(fixed_version),

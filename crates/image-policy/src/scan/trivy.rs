@@ -61,7 +61,7 @@ pub(super) fn parse(text: &str) -> Result<Scan, ParseScanError> {
                     .map_err(|_| ParseScanError::NoTime("CreatedAt"))?,
             ),
             vulnerabilities: findings.collect::<Result<_, _>>()?,
-            omitted: 0,
+            ..ScanReportSpec::default()
         },
     })
 }

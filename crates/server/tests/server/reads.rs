@@ -169,16 +169,16 @@ async fn every_kind_is_listed() {
     let expected = "configmaps endpoints events limitranges namespaces nodes persistentvolumeclaims \
         persistentvolumes pods podtemplates replicationcontrollers resourcequotas secrets \
         serviceaccounts services addresspools alertpolicies apiservices applications backendtlspolicies backupschedules certificates \
-        certificatesigningrequests clusterissuers clusterrolebindings clusterroles controllerrevisions \
+        certificatesigningrequests clusterissuers clusterrolebindings clusterroles clustersecretstores controllerrevisions \
         cronjobs csidrivers csinodes csistoragecapacities customresourcedefinitions daemonsets \
         deployments deviceclasses egresspolicies endpointslices externalsecrets flowschemas gatewayclasses gateways \
         grpcroutes horizontalpodautoscalers httproutes imagepolicies images ingressclasses ingresses \
         ipaddresses ipaddresspools issuers jobs l2advertisements \
         leases mutatingadmissionpolicies mutatingadmissionpolicybindings mutatingwebhookconfigurations networkpolicies nodepools \
-        poddisruptionbudgets podsecurityconfigurations priorityclasses prioritylevelconfigurations \
+        passwords poddisruptionbudgets podsecurityconfigurations priorityclasses prioritylevelconfigurations \
         referencegrants replicasets resourceclaims resourceclaimtemplates resourceslices \
         rolebindings roles runtimeclasses scanreports sealedsecrets \
-        secretsources servicecidrs statefulsets storageclasses tcproutes telemetryexports tlsroutes udproutes upgrades \
+        secretsources secretstores servicecidrs statefulsets storageclasses tcproutes telemetryexports tlsroutes udproutes upgrades \
         validatingadmissionpolicies validatingadmissionpolicybindings validatingwebhookconfigurations \
         volumeattachments volumeattributesclasses volumesnapshotclasses volumesnapshotcontents volumesnapshots workloadtiers";
     assert_eq!(names.join(" "), expected);

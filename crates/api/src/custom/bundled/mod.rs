@@ -26,6 +26,15 @@ const FILES: &[(u32, &str)] = &[
     (GATEWAYS_SINCE, include_str!("gateway.yaml")),
     (METALLB_SINCE, include_str!("metallb.yaml")),
     (crate::csi::SINCE, include_str!("snapshots.yaml")),
+    (
+        crate::secret_operators::SINCE,
+        include_str!("external_secrets.yaml"),
+    ),
+    (crate::secret_operators::SINCE, include_str!("password.yaml")),
+    (
+        crate::secret_operators::SINCE,
+        include_str!("sealed_secrets.yaml"),
+    ),
 ];
 
 static ALL: LazyLock<Vec<(u32, Vec<Definition>)>> =
