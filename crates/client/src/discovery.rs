@@ -10,13 +10,24 @@ use crate::Context;
 /// # Errors
 /// If the server cannot be reached.
 pub async fn kinds(ctx: &Context) -> anyhow::Result<Vec<Kind>> {
-    let answer = ctx.client().await?.api_resources(ApiResourcesRequest {}).await?;
-    let mut kinds: Vec<_> = answer
-        .into_inner()
-        .resources
-        .into_iter()
-        .map(Kind::from)
-        .collect();
+    let mut kinds = kinds_by_precedence(ctx).await?;
     kinds.sort();
+    Ok(kinds)
+}
+
+/// The kinds that the server serves. A name without a group means the first kind that has it.
+///
+/// # Errors
+/// If the server cannot be reached.
+pub async fn kinds_by_precedence(ctx: &Context) -> anyhow::Result<Vec<Kind>> {
+    let answer = ctx
+        .client()
+        .await?
+        .api_resources(ApiResourcesRequest {})
+        .await?
+        .into_inner();
+    let mut kinds = Vec::from_iter(answer.resources.into_iter().map(Kind::from));
+    kinds.sort_by_key(|kind| (kind.yields_name(), *kind));
+    kinds.extend(answer.namesakes.into_iter().map(Kind::from));
     Ok(kinds)
 }

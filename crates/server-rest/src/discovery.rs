@@ -121,12 +121,12 @@ fn wants_aggregated(headers: &HeaderMap) -> Option<(&'static str, &'static str)>
 }
 
 /// Clients resolve an ambiguous name to the first group and version that has it, so built-in groups come first. A group
-/// with a kind that [yields its name](Kind::yields_name) to a custom kind comes last.
+/// with a kind that [yields its name](Kind::yields_name) to an installed kind comes last.
 fn sorted(state: &State) -> Vec<Resource> {
     let mut all = Resource::all(state);
     let is_built_in = |group: &str| Kind::ALL.iter().any(|kind| kind.group() == group);
     let is_shadowed = |kind: &Kind| {
-        let mut custom = state.catalog().definitions();
+        let mut custom = state.catalog().definitions().filter(|one| !one.is_bundled());
         kind.yields_name() && custom.any(|definition| definition.kind().is_called(kind.plural()))
     };
     let last = Kind::ALL.into_iter().find(is_shadowed).map(Kind::group);

@@ -115,8 +115,7 @@ fn parse_kind(word: &str, kinds: &[Kind]) -> anyhow::Result<Kind> {
     kinds
         .iter()
         .copied()
-        .filter(|kind| kind.is_called(word))
-        .min_by_key(|kind| kind.yields_name())
+        .find(|kind| kind.is_called(word))
         .ok_or_else(|| anyhow!("the server doesn't have a resource type \"{word}\""))
 }
 
@@ -146,7 +145,7 @@ pub(crate) async fn queries(ctx: &Context, words: &[String]) -> anyhow::Result<V
     if types.all(|word| Kind::from_alias(word).is_some_and(|kind| !kind.yields_name())) {
         parse_words(words, &Kind::ALL)
     } else {
-        parse_words(words, &discovery::kinds(ctx).await?)
+        parse_words(words, &discovery::kinds_by_precedence(ctx).await?)
     }
 }
 

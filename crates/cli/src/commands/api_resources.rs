@@ -60,7 +60,11 @@ pub(crate) async fn run(args: ApiResourcesArgs, ctx: &Context) -> anyhow::Result
         .api_resources(ApiResourcesRequest {})
         .await?
         .into_inner();
-    let resources = answer.resources.iter().filter(|resource| args.selects(resource));
+    let resources = answer
+        .resources
+        .iter()
+        .chain(&answer.namesakes)
+        .filter(|resource| args.selects(resource));
     if let Some(format) = ListFormat::of(args.output.as_deref()) {
         output::write_list(format, resources.map(entry))?;
         return Ok(ExitCode::SUCCESS);

@@ -1,6 +1,6 @@
 //! The kinds of the cluster, for `skep api-resources`.
 
-use skep_api::Kind;
+use skep_api::{Kind, custom::Definition};
 use skep_proto::{ApiResource, ApiResourcesResponse};
 use skep_state::State;
 
@@ -10,9 +10,22 @@ const VERBS: [&str; 8] = [
 
 /// The kinds that all servers support, sorted by name.
 pub(crate) fn api_resources(state: &State) -> ApiResourcesResponse {
-    let mut resources: Vec<_> = state.kinds().map(resource).collect();
-    resources.sort_by_key(|resource| (resource.api_version != "v1", resource.name.clone()));
-    ApiResourcesResponse { resources }
+    let mut kinds: Vec<_> = state.kinds().collect();
+    kinds.sort_by_key(|kind| (kind.api_version() != "v1", kind.plural()));
+    let (namesakes, others): (Vec<_>, Vec<_>) = kinds.into_iter().partition(|kind| is_namesake(state, *kind));
+    ApiResourcesResponse {
+        resources: others.into_iter().map(resource).collect(),
+        namesakes: namesakes.into_iter().map(resource).collect(),
+    }
+}
+
+/// Released clients would prefer such a kind to the built-in one, so it is in a list that they do not read.
+fn is_namesake(state: &State, kind: Kind) -> bool {
+    state
+        .catalog()
+        .definition(kind)
+        .is_some_and(Definition::is_bundled)
+        && Kind::from_alias(kind.plural()).is_some()
 }
 
 fn resource(kind: Kind) -> ApiResource {
