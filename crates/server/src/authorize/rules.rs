@@ -47,7 +47,11 @@ const RULES: &[(&str, &str, Audience)] = &[
     ("skep.v1.Mesh", "IssueCertificate", Audience::Nodes),
     ("skep.v1.Mesh", "TopConnections", Audience::Authenticated),
     ("skep.v1.Metrics", "*", Audience::Authenticated),
-    ("skep.v1.PodSecurity", "Audit", Audience::Authenticated),
+    (
+        "skep.v1.PodSecurity",
+        "Audit SearchImages",
+        Audience::Authenticated,
+    ),
     ("skep.v1.WhatIf", "Predict", Audience::Authenticated),
     ("skep.v1.WhatIf", "*", Audience::Authenticated),
     ("grpc.health.v1.Health", "*", Audience::Anybody),

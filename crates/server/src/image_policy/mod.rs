@@ -4,9 +4,11 @@ mod admit;
 mod evidence;
 mod impact;
 mod pins;
+mod search;
 mod source;
 
 pub(crate) use self::{
     admit::admit,
     pins::{keep_pins, resolves_tag},
+    search::search,
 };
