@@ -66,7 +66,6 @@ const NOT_IMPLEMENTED: &[(&str, &[&str])] = &[
         "AcmeIssuer",
         &[
             "preferredChain",
-            "profile",
             "disableAccountKeyGeneration",
             "enableDurationFeature",
         ],
@@ -78,7 +77,6 @@ const NOT_IMPLEMENTED: &[(&str, &[&str])] = &[
             "akamai",
             "azureDNS",
             "cloudDNS",
-            "cloudflare",
             "digitalocean",
             "route53",
             "webhook",
@@ -115,7 +113,7 @@ pub(super) fn classify(owner: &str, name: &str, value: &Value) -> Option<Foreign
 pub(super) fn alternative(owner: &str) -> &'static str {
     match owner {
         "AcmeDns01" => {
-            "; use rfc2136, or a hook: a program on the servers that writes the record at any DNS provider"
+            "; use rfc2136, cloudflare, or a hook: a program on the servers that writes the record at any DNS provider"
         }
         _ => "",
     }

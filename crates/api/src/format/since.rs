@@ -277,6 +277,8 @@ pub(super) const SINCE: &[(u32, &[&str])] = &[
     (
         22,
         &[
+            "AcmeDns01.cloudflare",
+            "AcmeIssuer.profile",
             "ApplicationSource.notation",
             "ScanReportSpec.allPackages",
             "ScanReportSpec.imageIDs",

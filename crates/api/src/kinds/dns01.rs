@@ -1,4 +1,4 @@
-//! The settings of ACME's dns-01 challenge in an issuer: cert-manager's `rfc2136`, and skep's `hook`.
+//! The settings of ACME's dns-01 challenge in an issuer: cert-manager's `rfc2136` and `cloudflare`, and skep's `hook`.
 
 use std::net::{Ipv4Addr, Ipv6Addr};
 
@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{SecretKeySelector, is_default, names};
 
-/// Proves control of a name with the TXT record `_acme-challenge.NAME`: exactly one of rfc2136 and hook writes it.
+/// Proves control of a name with the TXT record `_acme-challenge.NAME`: exactly one of rfc2136, cloudflare and hook writes it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
@@ -17,6 +17,9 @@ pub struct AcmeDns01 {
     /// By dynamic updates of a name server.
     #[serde(skip_serializing_if = "is_default")]
     pub rfc2136: Option<AcmeRfc2136>,
+    /// Through Cloudflare's API.
+    #[serde(skip_serializing_if = "is_default")]
+    pub cloudflare: Option<AcmeCloudflare>,
     /// By a program on the servers; only in a ClusterIssuer, and with dnsZones or dnsNames in the solver's selector.
     #[serde(skip_serializing_if = "is_default")]
     pub hook: Option<AcmeDnsHook>,
@@ -65,6 +68,22 @@ pub enum DnsUpdateProtocol {
     TCP,
 }
 
+/// A login at Cloudflare: an API token, or the account's global key with its e-mail address.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default, rename_all = "camelCase")]
+pub struct AcmeCloudflare {
+    /// The secret's entry with a token that may read the zone and edit its DNS records.
+    #[serde(skip_serializing_if = "is_default")]
+    pub api_token_secret_ref: Option<SecretKeySelector>,
+    /// The secret's entry with the global API key.
+    #[serde(skip_serializing_if = "is_default")]
+    pub api_key_secret_ref: Option<SecretKeySelector>,
+    /// The account of the global API key.
+    #[serde(skip_serializing_if = "is_default")]
+    pub email: String,
+}
+
 /// A program that adds and removes TXT records.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
@@ -85,6 +104,19 @@ pub enum TsigAlgorithm {
     Sha256,
     /// HMAC-SHA512.
     Sha512,
+}
+
+impl AcmeDns01 {
+    /// The entry of a secret with which the solver logs in.
+    pub fn credential(&self) -> Option<&SecretKeySelector> {
+        match &self.cloudflare {
+            Some(login) => login
+                .api_token_secret_ref
+                .as_ref()
+                .or(login.api_key_secret_ref.as_ref()),
+            None => Some(&self.rfc2136.as_ref()?.tsig_secret_secret_ref),
+        }
+    }
 }
 
 impl AcmeRfc2136 {

@@ -68,6 +68,9 @@ pub struct AcmeIssuer {
     /// True where the server's own certificate is not checked.
     #[serde(skip_serializing_if = "is_default", rename = "skipTLSVerify")]
     pub skip_tls_verify: bool,
+    /// The kind of certificate to order, among those that the server offers, such as `shortlived`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub profile: String,
     /// Ties the account to one that the server knows already.
     #[serde(skip_serializing_if = "is_default")]
     pub external_account_binding: Option<AcmeExternalAccountBinding>,

@@ -1,14 +1,15 @@
 //! The dns-01 solvers of issuers.
 
 use super::meta;
-use crate::{AcmeDns01, AcmeRfc2136, AcmeSolver, IssuerSpec, errors::Errors, path::Path};
+use crate::{AcmeCloudflare, AcmeDns01, AcmeRfc2136, AcmeSolver, IssuerSpec, errors::Errors, path::Path};
 
 /// Checks the `dns01` of the solver at `path`.
 pub(super) fn check(solver: &AcmeSolver, dns01: &AcmeDns01, path: &Path<'_>, errors: &mut Errors) {
     let own = path.field("dns01");
-    match (&dns01.rfc2136, &dns01.hook) {
-        (Some(server), None) => rfc2136(server, &own.field("rfc2136"), errors),
-        (None, Some(hook)) => {
+    match (&dns01.rfc2136, &dns01.cloudflare, &dns01.hook) {
+        (Some(server), None, None) => rfc2136(server, &own.field("rfc2136"), errors),
+        (None, Some(login), None) => cloudflare(login, &own.field("cloudflare"), errors),
+(None, None, Some(hook)) => {
             program(&hook.program, &own.field("hook").field("program"), errors);
             // Else any namespace could have the program run, and name servers queried, for a domain of its choice.
             let selector = solver.selector.as_ref();
@@ -19,11 +20,11 @@ pub(super) fn check(solver: &AcmeSolver, dns01: &AcmeDns01, path: &Path<'_>, err
                 );
             }
         }
-        (None, None) => errors.required(
+        (None, None, None) => errors.required(
             &own,
-            "needs rfc2136, or a hook: a program on the servers that writes the record at any DNS provider",
+            "needs rfc2136, cloudflare, or a hook: a program on the servers that writes the record at any DNS provider",
         ),
-        (Some(_), Some(_)) => errors.invalid(&own, "has rfc2136 and hook; only one of them may be set"),
+        _ => errors.invalid(&own, "only one of rfc2136, cloudflare and hook may be set"),
     }
 }
 
@@ -51,6 +52,22 @@ fn program(file: &str, path: &Path<'_>, errors: &mut Errors) {
     if !is_plain {
         errors.invalid(path, "must be an absolute path without `..`");
     }
+}
+
+fn cloudflare(login: &AcmeCloudflare, path: &Path<'_>, errors: &mut Errors) {
+    let (field, secret) = match (&login.api_token_secret_ref, &login.api_key_secret_ref) {
+        (Some(token), None) => ("apiTokenSecretRef", token),
+        (None, Some(key)) => {
+            meta::required(&login.email, &path.field("email"), errors);
+            ("apiKeySecretRef", key)
+        }
+        _ => {
+            errors.invalid(path, "needs exactly one of apiTokenSecretRef and apiKeySecretRef");
+            return;
+        }
+    };
+    meta::reference(&secret.name, &path.field(field).field("name"), errors);
+    meta::required(&secret.key, &path.field(field).field("key"), errors);
 }
 
 fn rfc2136(server: &AcmeRfc2136, path: &Path<'_>, errors: &mut Errors) {

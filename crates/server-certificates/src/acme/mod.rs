@@ -21,6 +21,8 @@ pub struct Server {
     pub roots: Option<String>,
     /// True if its own certificate is not checked.
     pub skip_tls_verify: bool,
+    /// The profile of the orders; empty for the server's default.
+    pub profile: String,
 }
 
 /// Why there is no certificate.

@@ -76,7 +76,12 @@ pub async fn order(
     let failure = |error: instant_acme::Error| server.failure(&error);
     let locks = proofs.lock(account.id()).await;
     let identifiers: Vec<Identifier> = proofs.0.keys().map(|host| identifier(host)).collect();
-    let order = account.client.new_order(&NewOrder::new(&identifiers)).await;
+    let mut request = NewOrder::new(&identifiers);
+    if !server.profile.is_empty() {
+        check_profile(server, account)?;
+        request = request.profile(&server.profile);
+    }
+    let order = account.client.new_order(&request).await;
     let mut ordering = Ordering {
         server,
         account,
@@ -92,6 +97,22 @@ pub async fn order(
     let mut order = ordering.order;
     order.finalize_csr(csr).await.map_err(failure)?;
     Ok(Signing { server, order })
+}
+
+/// A server without profiles would ignore the field, and sign another kind of certificate.
+fn check_profile(server: &Server, account: &Account) -> Result<(), AcmeError> {
+    let mut offered: Vec<&str> = account.client.profiles().map(|profile| profile.name).collect();
+    if offered.contains(&server.profile.as_str()) {
+        return Ok(());
+    }
+    offered.sort_unstable();
+    Err(AcmeError::Server {
+        server: server.directory.clone(),
+        why: format!(
+            "it has no profile {:?}: remove spec.acme.profile, or choose from {offered:?}",
+            server.profile
+        ),
+    })
 }
 
 fn identifier(host: &str) -> Identifier {

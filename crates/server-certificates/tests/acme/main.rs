@@ -4,6 +4,7 @@
 
 mod accounts;
 mod bind;
+mod cloudflare;
 mod dns01;
 mod pebble;
 mod process;

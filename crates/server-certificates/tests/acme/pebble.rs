@@ -64,6 +64,7 @@ impl Pebble {
             directory: format!("https://127.0.0.1:{port}/dir"),
             roots: None,
             skip_tls_verify: true,
+            profile: String::new(),
         };
         Self {
             server,

@@ -97,7 +97,7 @@ fn an_acme_issuer_is_sound() {
               solvers: [{dns01: {route53: {region: a}}}, {http01: {ingress: {class: a, name: b}}}]}}",
         ),
         &expect![[r#"
-            spec.acme.solvers[0].dns01.route53: is not implemented by skep; use rfc2136, or a hook: a program on the servers that writes the record at any DNS provider
+            spec.acme.solvers[0].dns01.route53: is not implemented by skep; use rfc2136, cloudflare, or a hook: a program on the servers that writes the record at any DNS provider
             spec.acme.server: `http://a` is not an address that begins with https://
             spec.acme.email: `a` is not an e-mail address such as admin@example.com
             spec.acme.privateKeySecretRef.name: is missing
@@ -151,7 +151,7 @@ fn a_dns01_solver_has_one_valid_provider() {
              {dns01: {rfc2136: {nameserver: '2001:db8::1', tsigAlgorithm: sha256, tsigKeyName: a..b}}}",
         ),
         &expect![[r#"
-            spec.acme.solvers[0].dns01: needs rfc2136, or a hook: a program on the servers that writes the record at any DNS provider
+            spec.acme.solvers[0].dns01: needs rfc2136, cloudflare, or a hook: a program on the servers that writes the record at any DNS provider
             spec.acme.solvers[1].dns01.hook.program: must be an absolute path without `..`
             spec.acme.solvers[1].selector: needs dnsZones or dnsNames: the names for which certificates may have the hook run
             spec.acme.solvers[2]: has http01 and dns01; write a solver for each

@@ -78,6 +78,19 @@ pub enum DnsError {
         /// The change that fixes the error.
         remedy: &'static str,
     },
+    /// The login for Cloudflare is not available.
+    #[error(
+        "the login for Cloudflare cannot be read: put it, as one line, under `{entry}` in the issuer's secret {secret}"
+    )]
+    CloudflareLogin {
+        /// The secret's name.
+        secret: String,
+        /// The entry's name.
+        entry: String,
+    },
+    /// Cloudflare's API cannot be reached, or has refused.
+    #[error("Cloudflare's API: {0}")]
+    Cloudflare(String),
     /// The server's flags do not list the hook.
     #[error("the hook is not allowed: start every server with --dns01-program {}", .0.display())]
     HookNotAllowed(PathBuf),

@@ -1,6 +1,7 @@
-//! The dns-01 challenge (RFC 8555, 8.4): writes TXT records by dynamic update or through a hook, waits until the zone's name
+//! The dns-01 challenge (RFC 8555, 8.4): writes TXT records by dynamic update, at Cloudflare or through a hook, waits until the zone's name
 //! servers have them, and removes them.
 
+mod cloudflare;
 mod error;
 mod hook;
 mod lookup;
@@ -37,6 +38,8 @@ pub struct Settings {
     pub resolvers_only: bool,
     /// The port of the name servers that NS records name.
     pub authoritative_port: u16,
+    /// The URL of Cloudflare's API.
+    pub cloudflare_api: String,
     /// For one call of a hook.
     pub hook_timeout: Duration,
     /// How long all records of an order may take to reach the name servers.
@@ -60,6 +63,7 @@ impl Default for Settings {
             resolvers: Vec::new(),
             resolvers_only: false,
             authoritative_port: PORT,
+            cloudflare_api: "https://api.cloudflare.com/client/v4".to_owned(),
             hook_timeout: Duration::from_secs(120),
             propagation_timeout: Duration::from_secs(300),
         }

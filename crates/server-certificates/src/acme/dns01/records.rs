@@ -26,7 +26,7 @@ struct Record {
     name: String,
     /// The name at which the ACME server finds it, after CNAMEs.
     canonical: String,
-    /// Empty for a hook, which finds the zone itself.
+    /// Its name, or its id at Cloudflare. Empty for a hook, which finds the zone itself.
     zone: String,
     text: String,
 }
@@ -82,13 +82,13 @@ impl Record {
     async fn locate(solver: &Solver, domain: &str, text: String) -> Result<Self, DnsError> {
         let lookup = solver.lookup();
         let own = format!("_acme-challenge.{domain}");
-        let canonical = lookup.canonical(&own).await?;
+        let mut canonical = lookup.canonical(&own).await?;
         let name = if solver.follows_cnames {
             canonical.clone()
         } else {
             own
         };
-        let zone = match solver.provider {
+        let zone = match &solver.provider {
             // A name server ignores such an update in silence. A hook may know the target itself.
             Provider::Rfc2136(_) if name != canonical => {
                 return Err(DnsError::Alias {
@@ -97,6 +97,11 @@ impl Record {
                 });
             }
             Provider::Rfc2136(_) => lookup.zone(&name).await?,
+            Provider::Cloudflare(api) => {
+                // A CNAME that is not followed comes from a wildcard, and yields to the record; Cloudflare refuses the record beside any other.
+                canonical.clone_from(&name);
+                api.zone_of(&name).await?
+            }
             Provider::Hook(_) => String::new(),
         };
         Ok(Self {
@@ -113,6 +118,10 @@ impl Record {
         let text = &self.text;
         match (&self.solver.provider, change) {
             (Provider::Rfc2136(primary), _) => primary.update(&self.zone, name, text, change).await,
+            (Provider::Cloudflare(api), TxtChange::Add { ttl_secs }) => {
+                api.add(&self.zone, name, text, ttl_secs).await
+            }
+            (Provider::Cloudflare(api), TxtChange::Delete) => api.delete(&self.zone, name, text).await,
             (Provider::Hook(hook), TxtChange::Add { .. }) => hook.run("present", name, text).await,
             (Provider::Hook(hook), TxtChange::Delete) => hook.run("cleanup", name, text).await,
         }

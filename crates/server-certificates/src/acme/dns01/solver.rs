@@ -6,7 +6,9 @@ use skep_api::{AcmeDns01, CnameStrategy, Secret};
 use skep_net_dns::client::NameServer;
 use tokio::sync::OwnedMutexGuard;
 
-use super::{Dns01, DnsError, Settings, hook::Hook, lookup::Lookup, rfc2136::Primary};
+use super::{
+    Dns01, DnsError, Settings, cloudflare::Cloudflare, hook::Hook, lookup::Lookup, rfc2136::Primary,
+};
 
 /// Writes the records of challenges.
 #[derive(Clone, Debug)]
@@ -20,6 +22,7 @@ pub struct Solver {
 #[derive(Clone, Debug)]
 pub(super) enum Provider {
     Rfc2136(Primary),
+    Cloudflare(Cloudflare),
     Hook(Hook),
 }
 
@@ -30,11 +33,13 @@ impl Solver {
         spec: &AcmeDns01,
         secret: impl Fn(&str) -> Option<&'a Secret>,
     ) -> Result<Self, DnsError> {
-        let provider = match (&spec.rfc2136, &spec.hook) {
-            (Some(server), None) => {
-                Provider::Rfc2136(Primary::new(server, secret(&server.tsig_secret_secret_ref.name))?)
+        let secret = spec.credential().and_then(|entry| secret(&entry.name));
+        let provider = match (&spec.rfc2136, &spec.cloudflare, &spec.hook) {
+            (Some(server), None, None) => Provider::Rfc2136(Primary::new(server, secret)?),
+            (None, Some(login), None) => {
+                Provider::Cloudflare(Cloudflare::new(&shared.settings, login, secret)?)
             }
-            (None, Some(hook)) => Provider::Hook(Hook::new(&shared.settings, &hook.program)?),
+            (None, None, Some(hook)) => Provider::Hook(Hook::new(&shared.settings, &hook.program)?),
             _ => return Err(DnsError::Invalid),
         };
         Ok(Self {
@@ -57,7 +62,7 @@ impl Solver {
     pub(super) fn lookup(&self) -> Lookup<'_> {
         let primary = match &self.provider {
             Provider::Rfc2136(primary) => Some(primary),
-            Provider::Hook(_) => None,
+            Provider::Cloudflare(_) | Provider::Hook(_) => None,
         };
         let resolvers = &self.resolvers;
         Lookup { primary, resolvers }

@@ -94,6 +94,7 @@ fn server(spec: &AcmeIssuer) -> Result<Server, String> {
         directory: spec.server.clone(),
         roots: Some(roots).filter(|roots| !roots.is_empty()),
         skip_tls_verify: spec.skip_tls_verify,
+        profile: spec.profile.clone(),
     })
 }
 

@@ -73,7 +73,7 @@ impl Woken {
             Kind::Secret => {
                 self.wake_for_secret(state, &event.key);
                 if data(event.before.as_deref()) != data(event.after.as_deref()) {
-                    self.wake_for_tsig_key(state, &event.key);
+                    self.wake_for_solver_key(state, &event.key);
                 }
             }
             kind if kind == Kind::IngressClass || (is_changed && is_gateway_or_class(kind)) => {
@@ -111,11 +111,11 @@ impl Woken {
     }
 
     /// A corrected key is tried at once.
-    fn wake_for_tsig_key(&mut self, state: &State, secret: &ObjectKey) {
+    fn wake_for_solver_key(&mut self, state: &State, secret: &ObjectKey) {
         for (kind, issuer) in issuers(state) {
             let solvers = issuer.spec().acme.iter().flat_map(|acme| &acme.solvers);
-            let mut servers = solvers.filter_map(|solver| solver.dns01.as_ref()?.rfc2136.as_ref());
-            if servers.any(|server| issuer.secret(state, &server.tsig_secret_secret_ref.name) == *secret) {
+            let mut keys = solvers.filter_map(|solver| solver.dns01.as_ref()?.credential());
+            if keys.any(|key| issuer.secret(state, &key.name) == *secret) {
                 self.wake_certificates(state, kind, &issuer.meta().key(), true);
             }
         }

@@ -51,15 +51,15 @@ fn a_repository_of_flux_is_rewritten_and_its_root_takes_the_release_over() {
     workstation.ok("git -C work reset -q --hard HEAD~; git -C work clean -qfd");
     site.commit(&[(
         "clusters/north/issuer.yaml",
-        "{apiVersion: cert-manager.io/v1, kind: ClusterIssuer, metadata: {name: public}, spec: {acme: {solvers: [{dns01: {cloudflare: {email: a@example.com}}}]}}}",
+        "{apiVersion: cert-manager.io/v1, kind: ClusterIssuer, metadata: {name: public}, spec: {acme: {solvers: [{dns01: {route53: {region: north}}}]}}}",
     ), (
         "clusters/north/route.yaml",
-        "{apiVersion: gateway.networking.k8s.io/v1alpha2, kind: TCPRoute, metadata: {name: ssh}}",
+        "{apiVersion: gateway.networking.k8s.io/v1alpha2, kind: HTTPRoute, metadata: {name: ssh}}",
     )]);
     workstation.prints(
         REWRITE,
         &[
-            "dns01.cloudflare: is not implemented",
+            "dns01.route53: is not implemented",
             "(ClusterIssuer public)",
             "write `apiVersion: gateway.networking.k8s.io/v1`",
         ],
