@@ -6,6 +6,7 @@
 pub mod admit;
 mod application_tree;
 mod author;
+pub mod autoscaler_v1;
 pub mod autoscaling;
 mod cidr;
 pub mod convert;

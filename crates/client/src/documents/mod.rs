@@ -5,7 +5,7 @@ mod kinds;
 
 use anyhow::{Context as _, bail};
 use serde_json::{Map, Value};
-use skep_api::Kind;
+use skep_api::{Kind, autoscaler_v1};
 
 use self::kinds::Kinds;
 use crate::{Context, ResourceId};
@@ -32,7 +32,8 @@ pub async fn resolve(ctx: &Context, files: Vec<(String, Vec<Value>)>) -> (Vec<Do
     let mut errors = Vec::new();
     for (origin, values) in files {
         let mut unknown = Vec::new();
-        for value in values {
+        for mut value in values {
+            autoscaler_v1::upgrade(&mut value);
             match kinds.of(&value) {
                 Some(kind) => match Document::new(&origin, kind, value, ctx) {
                     Ok(document) => documents.push(document),

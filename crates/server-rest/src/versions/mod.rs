@@ -1,10 +1,9 @@
 //! Aliases: other API versions under which built-in kinds are served.
 
-mod autoscaler;
 mod event;
 
 pub(crate) use event::field_selector as event_field_selector;
-use skep_api::Kind;
+use skep_api::{Kind, autoscaler_v1};
 use skep_proto::request::Conversion;
 
 /// Another API version of a built-in kind.
@@ -16,6 +15,16 @@ pub(crate) struct Alias {
     /// `None` for a beta version that Kubernetes has removed, whose documents differ in `apiVersion` only.
     pub conversion: Option<Conversion>,
 }
+
+const AUTOSCALER_V1: Alias = Alias {
+    kind: Kind::HorizontalPodAutoscaler,
+    group: "autoscaling",
+    version: "v1",
+    conversion: Some(Conversion {
+        to_client: autoscaler_v1::to_client,
+        from_client: autoscaler_v1::from_client,
+    }),
+};
 
 /// Betas with other fields or defaults, such as those of Ingress and CustomResourceDefinition, are not served.
 const BETAS: [(Kind, &str); 15] = [
@@ -43,7 +52,7 @@ pub(crate) fn aliases() -> impl Iterator<Item = Alias> {
         version,
         conversion: None,
     });
-    [autoscaler::V1, event::V1].into_iter().chain(betas)
+    [AUTOSCALER_V1, event::V1].into_iter().chain(betas)
 }
 
 impl Alias {

@@ -399,7 +399,7 @@ kinds:
 
 - kind: TLSRoute
   plural: tlsroutes
-  versions: [v1]
+  versions: [v1, v1alpha3, v1alpha2]
   description: Sends TLS connections of a Gateway to Services, by the name that the client asks for.
   columns: [*acceptedColumn, *age]
   status: *routeStatus
@@ -410,7 +410,7 @@ kinds:
 
 - kind: TCPRoute
   plural: tcproutes
-  versions: [v1]
+  versions: [v1, v1alpha2]
   description: Sends the connections of a listener to Services.
   columns: [*acceptedColumn, *age]
   status: *routeStatus
@@ -418,7 +418,7 @@ kinds:
 
 - kind: UDPRoute
   plural: udproutes
-  versions: [v1]
+  versions: [v1, v1alpha2]
   description: Sends the datagrams of a listener to Services.
   columns: [*acceptedColumn, *age]
   status: *routeStatus

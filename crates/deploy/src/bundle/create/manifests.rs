@@ -28,7 +28,8 @@ pub(super) fn warn_of_secrets(objects: &[Value], ctx: &Context) {
 ///
 /// # Errors
 /// If its kind is unknown, or it is invalid or encrypted.
-pub fn check_manifest(origin: &str, document: Value, ctx: &Context) -> anyhow::Result<Value> {
+pub fn check_manifest(origin: &str, mut document: Value, ctx: &Context) -> anyhow::Result<Value> {
+    skep_api::autoscaler_v1::upgrade(&mut document);
     let kind = kind_of(origin, &document)?;
     check_names(origin, kind, &document)?;
     ensure!(

@@ -1,27 +1,21 @@
 //! `autoscaling/v1`, which `kubectl autoscale` writes: an autoscaler with a CPU target only.
 
 use serde_json::{Map, Value, json};
-use skep_api::Kind;
-use skep_proto::request::Conversion;
-
-use super::Alias;
-
-pub(super) const V1: Alias = Alias {
-    kind: Kind::HorizontalPodAutoscaler,
-    group: "autoscaling",
-    version: "v1",
-    conversion: Some(Conversion {
-        to_client,
-        from_client,
-    }),
-};
 
 /// Carries the fields of the spec that v1 lacks, so that an update through v1 keeps them. Never stored.
 const CARRIED: &str = "skep.io/autoscaling-v2";
 
 const TARGET: &str = "targetCPUUtilizationPercentage";
 
-fn to_client(document: &mut Value) {
+/// Rewrites a manifest of an autoscaler in `autoscaling/v1`, and leaves any other.
+pub fn upgrade(manifest: &mut Value) {
+    if manifest["apiVersion"] == "autoscaling/v1" && manifest["kind"] == "HorizontalPodAutoscaler" {
+        from_client(manifest);
+    }
+}
+
+/// From `autoscaling/v2`.
+pub fn to_client(document: &mut Value) {
     document["apiVersion"] = "autoscaling/v1".into();
     if let Some(status) = mapping(document, "/status") {
         let metrics = status.remove("currentMetrics").unwrap_or_default();
@@ -48,7 +42,8 @@ fn to_client(document: &mut Value) {
     }
 }
 
-fn from_client(document: &mut Value) {
+/// To `autoscaling/v2`.
+pub fn from_client(document: &mut Value) {
     let Some(fields) = document.as_object_mut() else {
         return;
     };
