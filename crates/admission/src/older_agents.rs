@@ -1,6 +1,10 @@
 //! Agents of an earlier release ignore fields that they do not know. They must not start pods that depend on such fields.
 
-use skep_api::{Kind, Node, Object, ObjectKey, Pod, PodSpec, Quantity, Struct, convert, format};
+use skep_api::{
+    Kind, Node, Object, ObjectKey, Pod, PodSpec, Quantity, Struct, convert, custom::CLUSTER_POLICIES_SINCE,
+    format,
+};
+use skep_net_plan::policy::ClusterPolicy;
 use skep_state::State;
 
 use crate::{image_policies, plugins::mutual_tls};
@@ -55,6 +59,12 @@ pub fn unsupported_field(state: &State, pod: &Pod) -> Option<String> {
         image_policies::enforced_on(state, pod).filter(|_| format < Kind::ImagePolicy.since())
     {
         return Some(format!("ImagePolicy {}", policy.metadata.name));
+    }
+    if format < CLUSTER_POLICIES_SINCE
+        && !pod.spec.host_network
+        && let Some(policy) = state.objects(ClusterPolicy::kind(), None).next()
+    {
+        return Some(format!("ClusterNetworkPolicy {}", policy.meta().name));
     }
     let mut pod = pod.clone();
     // Servers evaluate them.

@@ -2,10 +2,10 @@
 
 use crate::{
     plugins::{
-        claim, default_tolerations, foreign_controllers, image_volumes, ingress, limit_ranger,
-        memory_pressure, missing_owners, pod_defaults, pod_security, priority, rollout_format, run_once,
-        runtime_class, selector, service_account, stack_images, storage_protection, template_warnings, tier,
-        token,
+        claim, cluster_network_policy, default_tolerations, foreign_controllers, image_volumes, ingress,
+        limit_ranger, memory_pressure, missing_owners, pod_defaults, pod_security, priority, rollout_format,
+        run_once, runtime_class, selector, service_account, stack_images, storage_protection,
+        template_warnings, tier, token,
     },
     review::Step,
     server_step::ServerStep,
@@ -46,6 +46,7 @@ pub static STEPS: &[Step] = &[
     Step::Create("StorageObjectInUseProtection", storage_protection::protect),
     Step::Create("DefaultIngressClass", ingress::default_class),
     Step::Check("RolloutFormat", rollout_format::check),
+    Step::Check("ClusterNetworkPolicy", cluster_network_policy::check),
     Step::Check("ForeignControllers", foreign_controllers::check),
     Step::Check("PersistentVolumeClaimResize", claim::check),
     Step::Check("TemplateWarnings", template_warnings::check),
@@ -104,6 +105,7 @@ mod tests {
             StorageObjectInUseProtection
             DefaultIngressClass
             RolloutFormat
+            ClusterNetworkPolicy
             ForeignControllers
             PersistentVolumeClaimResize
             TemplateWarnings

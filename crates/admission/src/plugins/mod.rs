@@ -2,6 +2,7 @@
 
 mod apparmor;
 pub mod claim;
+pub(crate) mod cluster_network_policy;
 pub(crate) mod default_tolerations;
 pub(crate) mod foreign_controllers;
 pub mod image_volumes;

@@ -6,7 +6,6 @@ use std::{
 };
 
 use skep_api::{Cidr, Object, ObjectKey, convert};
-use skep_net_gateway::Plan;
 use skep_net_plan::{Planner, settings::Settings};
 use skep_proto::{NetworkFacts, NetworkSettings, Removal};
 
@@ -80,7 +79,7 @@ impl NetworkManager {
             ..
         } in message.removals
         {
-            if let Some(kind) = Plan::fact_kind(&kind) {
+            if let Some(kind) = skep_net_plan::facts::kind_named(&kind) {
                 let key = ObjectKey::new(namespace, name);
                 planner.remove(kind, &key);
                 handles.ingress.remove(kind, &key);

@@ -23,6 +23,7 @@ use std::{
 use skep_api::{Ipv6Prefix, Kind, Namespace, Object, ObjectKey, PrimaryFamily, Resource, Service};
 
 use self::{endpoints::Endpoints, frontend::Frontends, learned::Learned, networks::Networks, pods::Pods};
+use crate::policy::ClusterPolicy;
 
 /// A cache of the objects for which [`reduced`] returns `Some`.
 #[derive(Clone, Debug, Default)]
@@ -34,6 +35,8 @@ pub struct Facts {
     frontends: Frontends,
     networks: Networks,
     learned: Learned,
+    /// By priority, then by name.
+    cluster_policies: Vec<ClusterPolicy>,
     /// The objects received since the snapshot began; `None` outside a snapshot.
     named: Option<HashSet<(Kind, ObjectKey)>>,
     complete: bool,
@@ -58,6 +61,9 @@ impl Facts {
         let Some(object) = reduced(object) else {
             return;
         };
+        if object.kind() == ClusterPolicy::kind() {
+            self.set_cluster_policy(&key, ClusterPolicy::of(&object));
+        }
         let all = self.objects.entry(object.kind()).or_default();
         if let Object::Service(service) = &object {
             let old = all.get(&key).and_then(Service::from_object);
@@ -67,12 +73,27 @@ impl Facts {
         all.insert(key, object);
     }
 
+    fn set_cluster_policy(&mut self, key: &ObjectKey, policy: Option<ClusterPolicy>) {
+        let all = &mut self.cluster_policies;
+        all.retain(|other| other.name != key.name);
+        all.extend(policy);
+        all.sort_by(|one, other| (one.priority, &one.name).cmp(&(other.priority, &other.name)));
+    }
+
+    /// The ClusterNetworkPolicies, by priority.
+    pub fn cluster_policies(&self) -> &[ClusterPolicy] {
+        &self.cluster_policies
+    }
+
     /// Removes an object if it exists.
     pub fn remove(&mut self, kind: Kind, key: &ObjectKey) {
         match kind {
             Kind::Pod => self.pods.remove(key),
             Kind::EndpointSlice => self.endpoints.remove(key),
             kind => {
+                if kind == ClusterPolicy::kind() {
+                    self.set_cluster_policy(key, None);
+                }
                 let removed = self.objects.get_mut(&kind).and_then(|all| all.remove(key));
                 if let Some(Object::Service(service)) = &removed {
                     self.frontends.set(Some(service), None);
@@ -233,6 +254,12 @@ impl Facts {
         let prefix = address.is_ipv6().then(|| self.ipv6()).flatten();
         prefix.map_or(address, |prefix| prefix.ipv4(address))
     }
+}
+
+/// The kind that a removal among the facts names.
+pub fn kind_named(name: &str) -> Option<Kind> {
+    skep_net_gateway::Plan::fact_kind(name)
+        .or_else(|| Some(ClusterPolicy::kind()).filter(|kind| kind.as_str() == name))
 }
 
 /// The entries of a namespace, or all.

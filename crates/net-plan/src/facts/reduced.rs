@@ -10,6 +10,7 @@ use skep_api::{
 };
 
 use super::pods::{PodMtls, named_ports, reduced_spec};
+use crate::policy::ClusterPolicy;
 
 /// The label of ConfigMaps that hold the response to an ACME http-01 challenge.
 pub const ACME_CHALLENGE: &str = "skep.io/acme-challenge";
@@ -67,6 +68,12 @@ pub fn reduced(object: &Object) -> Option<Object> {
             .into()
         }
         Object::Custom(plan) if plan.kind == skep_net_gateway::Plan::kind() => object.clone(),
+        Object::Custom(policy) if policy.kind == ClusterPolicy::kind() => {
+            let mut policy = policy.clone();
+            policy.metadata = named(&policy.metadata);
+            policy.fields.remove("status");
+            Object::Custom(policy)
+        }
         _ => return None,
     })
 }

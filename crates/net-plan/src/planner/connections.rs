@@ -7,7 +7,7 @@ use skep_api::{IpFamily, Node, ObjectKey, PolicyType, Service};
 use super::{Planner, address_in, backends, gateway_of};
 use crate::{
     facts::{Frontend, Pod, frontends, protocol_name},
-    policy::{Party, PolicyDecision, judge},
+    policy::{Party, judge},
 };
 
 impl Planner {
@@ -50,12 +50,8 @@ impl Planner {
         let to = self.party(server.ip());
         let port = (protocol, server.port());
         let refuses = |direction, pod: Option<(&ObjectKey, &Pod)>, peer| {
-            pod.filter(|(_, pod)| *pod.node == *self.node).is_some_and(|pod| {
-                matches!(
-                    judge(&self.facts, direction, pod, peer, port),
-                    PolicyDecision::Refused(_)
-                )
-            })
+            pod.filter(|(_, pod)| *pod.node == *self.node)
+                .is_some_and(|pod| judge(&self.facts, direction, pod, peer, port).refusal().is_some())
         };
         let is_refused = refuses(PolicyType::Egress, from.pod, to)
             || !self.is_own(client.ip()) && refuses(PolicyType::Ingress, to.pod, from);
@@ -73,10 +69,8 @@ impl Planner {
         let fact = self.facts.pod(&pod.key)?;
         let port = (protocol, to.port());
         let peer = self.party(peer);
-        let PolicyDecision::Refused(policies) = judge(&self.facts, direction, (&pod.key, fact), peer, port)
-        else {
-            return None;
-        };
+        let decision = judge(&self.facts, direction, (&pod.key, fact), peer, port);
+        let policies = decision.refusal()?;
         let label = if direction == PolicyType::Ingress {
             "from"
         } else {

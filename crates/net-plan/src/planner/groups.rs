@@ -22,6 +22,8 @@ pub(super) enum Members {
     Hosts { namespace: String, names: Vec<String> },
     /// Nodes with an address in the block and in none of the others: that with which their processes connect to pods.
     Nodes(Cidr, Vec<Cidr>),
+    /// The same of all nodes.
+    Gateways,
 }
 
 impl Members {
@@ -29,7 +31,7 @@ impl Members {
     pub(super) fn key(&self, end: Field) -> Vec<Field> {
         match self {
             Self::Ports(..) => vec![end, Field::Port],
-            Self::Pods(_) | Self::Hosts { .. } | Self::Nodes(..) => vec![end],
+            Self::Pods(_) | Self::Hosts { .. } | Self::Nodes(..) | Self::Gateways => vec![end],
         }
     }
 
@@ -38,7 +40,7 @@ impl Members {
         match self {
             Self::Pods(selection) | Self::Ports(selection, ..) => selection.namespace_name(),
             Self::Hosts { namespace, .. } => Some(namespace),
-            Self::Nodes(..) => None,
+            Self::Nodes(..) | Self::Gateways => None,
         }
     }
 
@@ -111,6 +113,12 @@ impl Group {
                 let gateways = nodes.filter_map(|node| stack.gateway_of(node));
                 gateways.map(|address| vec![Value::Address(address)]).collect()
             }
+            Members::Gateways => {
+                let gateways = facts
+                    .list::<Node>(None)
+                    .filter_map(|(_, node)| stack.gateway_of(node));
+                gateways.map(|address| vec![Value::Address(address)]).collect()
+            }
             members => {
                 let pods = facts.pods(members.namespace());
                 pods.flat_map(|(key, pod)| members.keys_of(facts, stack, &key.namespace, pod))
@@ -181,7 +189,7 @@ impl Groups {
     /// Fills the groups of nodes again: nodes have come, gone or changed their addresses.
     pub(super) fn find_nodes(&mut self, facts: &Facts) {
         let groups = self.all.values_mut();
-        let groups = groups.filter(|group| matches!(group.members, Members::Nodes(..)));
+        let groups = groups.filter(|group| matches!(group.members, Members::Nodes(..) | Members::Gateways));
         groups.for_each(|group| group.fill(facts, self.stack));
     }
 

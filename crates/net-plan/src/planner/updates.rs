@@ -11,7 +11,10 @@ use super::{
     pods::{self, LocalPod},
     zone,
 };
-use crate::facts::{Facts, Frontend, frontends};
+use crate::{
+    facts::{Facts, Frontend, frontends},
+    policy::ClusterPolicy,
+};
 
 impl Planner {
     /// As [`Facts::begin_snapshot`].
@@ -130,6 +133,10 @@ impl Planner {
     fn touch_policies(&mut self, kind: Kind, namespace: &str) {
         if matches!(kind, Kind::NetworkPolicy | Kind::EgressPolicy) {
             self.namespaces.insert(namespace.to_owned());
+        } else if kind == ClusterPolicy::kind() {
+            let inhabited = self.pods.values().map(|pod| &pod.key.namespace);
+            self.namespaces
+                .extend(inhabited.chain(&self.pod_namespaces).cloned());
         }
     }
 
@@ -173,6 +180,9 @@ impl Planner {
     /// The labels of a namespace count for its pods.
     fn change_namespace(&mut self, name: &str, change: impl FnOnce(&mut Facts)) {
         self.has_new_nodes |= name == Encryption::key().name;
+        if !self.facts.cluster_policies().is_empty() {
+            self.namespaces.insert(name.to_owned());
+        }
         for (_, pod) in self.facts.pods(Some(name)) {
             for table in &mut self.tables {
                 table.groups.remove(&self.facts, name, pod);

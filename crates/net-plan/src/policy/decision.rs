@@ -4,13 +4,13 @@ use std::fmt;
 
 use skep_api::{Kind, ObjectKey, PolicyType};
 
-use super::{Party, restricting};
+use super::{Action, Allow, ClusterPolicy, ClusterRule, Party, Policy, Tier, Tiers, restricting};
 use crate::facts::{Facts, Pod};
 
 /// Kind and key of a policy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PolicyName {
-    /// NetworkPolicy or EgressPolicy.
+    /// NetworkPolicy, EgressPolicy or ClusterNetworkPolicy.
     pub kind: Kind,
     /// Its namespace and name.
     pub key: ObjectKey,
@@ -36,6 +36,51 @@ pub enum PolicyDecision {
     },
     /// These policies restrict the pod, and none lets the connection through.
     Refused(Vec<PolicyName>),
+    /// A rule of a ClusterNetworkPolicy denies it.
+    Denied {
+        /// The policy.
+        by: PolicyName,
+        /// The field that matches the connection.
+        field: String,
+    },
+}
+
+impl PolicyDecision {
+    /// The policies that stop the connection; `None` if it passes.
+    pub(crate) fn refusal(&self) -> Option<&[PolicyName]> {
+        match self {
+            Self::Free | Self::Allowed { .. } => None,
+            Self::Refused(policies) => Some(policies),
+            Self::Denied { by, .. } => Some(std::slice::from_ref(by)),
+        }
+    }
+}
+
+impl Tiers<'_> {
+    /// Asks the admin tier, then the policies of the namespace, and the baseline if these leave the pod free.
+    pub(crate) fn decide(
+        &self,
+        matches: impl Fn(&ClusterRule) -> bool,
+        of_namespace: impl FnOnce() -> PolicyDecision,
+    ) -> PolicyDecision {
+        let of_tier = |tier| {
+            let (policy, rule) = self.rules(tier).find(|(_, rule)| matches(rule))?;
+            let by = PolicyName {
+                kind: ClusterPolicy::kind(),
+                key: ObjectKey::cluster(&policy.name),
+            };
+            let field = rule.connections.field.clone();
+            match rule.action {
+                Action::Accept => Some(PolicyDecision::Allowed { by, field }),
+                Action::Deny => Some(PolicyDecision::Denied { by, field }),
+                Action::Pass => None,
+            }
+        };
+        match of_tier(Tier::Admin).unwrap_or_else(of_namespace) {
+            PolicyDecision::Free => of_tier(Tier::Baseline).unwrap_or(PolicyDecision::Free),
+            decision => decision,
+        }
+    }
 }
 
 /// Evaluates the policies of a pod for a connection with a peer, at this protocol and port of the server.
@@ -46,10 +91,6 @@ pub(crate) fn judge(
     peer: Party<'_>,
     port: (u8, u16),
 ) -> PolicyDecision {
-    let policies = restricting(facts, &key.namespace, &pod.labels, direction);
-    if policies.is_empty() {
-        return PolicyDecision::Free;
-    }
     let server = match direction {
         PolicyType::Ingress => Party {
             pod: Some((key, pod)),
@@ -57,9 +98,30 @@ pub(crate) fn judge(
         },
         PolicyType::Egress => peer,
     };
-    for policy in &policies {
+    let admits = |allow: &Allow| allow.admits(facts, peer, server, port);
+    Tiers::of(facts, &key.namespace, &pod.labels, direction).decide(
+        |rule| admits(&rule.connections),
+        || {
+            of_namespace(
+                &restricting(facts, &key.namespace, &pod.labels, direction),
+                direction,
+                admits,
+            )
+        },
+    )
+}
+
+fn of_namespace(
+    policies: &[Policy<'_>],
+    direction: PolicyType,
+    admits: impl Fn(&Allow) -> bool,
+) -> PolicyDecision {
+    if policies.is_empty() {
+        return PolicyDecision::Free;
+    }
+    for policy in policies {
         let mut allows = policy.allows(direction).into_iter();
-        if let Some(allow) = allows.find(|allow| allow.admits(facts, peer, server, port)) {
+        if let Some(allow) = allows.find(&admits) {
             return PolicyDecision::Allowed {
                 by: policy.name(),
                 field: allow.field,

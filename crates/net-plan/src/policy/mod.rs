@@ -1,17 +1,24 @@
-//! Evaluates network policies and egress policies: which pods they select, and which connections they allow. Both the rules of a
+//! Evaluates network, egress and cluster policies: which pods they select, and which connections they allow. Both the rules of a
 //! node and the answers of [`can_reach`](crate::reach::can_reach) are based on this.
 
 mod allow;
+mod cluster;
 mod compile;
 mod decision;
+mod matching;
 mod selection;
+mod tiers;
 
+pub use cluster::ClusterPolicy;
 pub use decision::{PolicyDecision, PolicyName};
-pub use selection::label_keys;
+pub use matching::label_keys;
 
-pub(crate) use allow::{Allow, Party, Peer, Ports, is_within};
+pub(crate) use allow::{Allow, Peer, Ports};
+pub(crate) use cluster::{Action, ClusterRule, Tier};
 pub(crate) use decision::judge;
+pub(crate) use matching::{Party, is_within};
 pub(crate) use selection::Selection;
+pub(crate) use tiers::Tiers;
 
 use std::collections::BTreeMap;
 
@@ -19,7 +26,7 @@ use skep_api::{EgressPolicy, Kind, NetworkPolicy, PolicyType};
 
 use crate::facts::Facts;
 
-/// A policy of either kind.
+/// A policy of a namespace.
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) enum Policy<'a> {
     Network(&'a NetworkPolicy),

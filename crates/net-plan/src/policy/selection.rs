@@ -1,10 +1,6 @@
 //! Pods chosen by their labels and those of their namespaces.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use skep_api::{EgressPolicy, LabelSelector, Namespace, NetworkPolicy, ObjectKey};
-
-use crate::facts::Facts;
+use skep_api::{LabelSelector, Namespace};
 
 /// Pods chosen by their labels and those of their namespaces.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,38 +48,12 @@ impl Selection {
         }
     }
 
-    /// True if a pod of this namespace with these labels is selected.
-    pub(crate) fn has(&self, facts: &Facts, namespace: &str, labels: &BTreeMap<String, String>) -> bool {
-        let is_there = match &self.namespaces {
-            Namespaces::One(name) => name == namespace,
-            Namespaces::Labelled(selector) if selector.is_empty() => true,
-            Namespaces::Labelled(selector) => facts
-                .get::<Namespace>(&ObjectKey::cluster(namespace))
-                .is_some_and(|namespace| selector.matches(&namespace.metadata.labels)),
-        };
-        is_there && self.pods.matches(labels)
+    /// True if every pod of the namespace is selected.
+    pub(crate) fn has_all_of(&self, namespace: &Namespace) -> bool {
+        self.pods.is_empty()
+            && match &self.namespaces {
+                Namespaces::One(name) => *name == namespace.metadata.name,
+                Namespaces::Labelled(selector) => selector.matches(&namespace.metadata.labels),
+            }
     }
-}
-
-/// The keys of all pod labels that policies go by: pods that agree in these are treated alike.
-pub fn label_keys(facts: &Facts) -> BTreeSet<String> {
-    let network = facts.list::<NetworkPolicy>(None).flat_map(|(_, policy)| {
-        let spec = &policy.spec;
-        let clients = spec.ingress.iter().flat_map(|rule| &rule.from);
-        let servers = spec.egress.iter().flat_map(|rule| &rule.to);
-        let peers = clients
-            .chain(servers)
-            .filter_map(|peer| peer.pod_selector.as_ref());
-        peers.chain([&spec.pod_selector])
-    });
-    let egress = facts.list::<EgressPolicy>(None);
-    let egress = egress.map(|(_, policy)| &policy.spec.pod_selector);
-    let keys = network.chain(egress).flat_map(|selector| {
-        let expressions = selector
-            .match_expressions
-            .iter()
-            .map(|requirement| &requirement.key);
-        selector.match_labels.keys().chain(expressions)
-    });
-    keys.cloned().collect()
 }

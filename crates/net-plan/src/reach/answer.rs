@@ -99,7 +99,7 @@ impl From<Reason> for Reachability {
 impl Reason {
     fn allows(&self) -> bool {
         match self {
-            Self::Policies { verdict, .. } => !matches!(verdict, PolicyDecision::Refused(_)),
+            Self::Policies { verdict, .. } => verdict.refusal().is_none(),
             Self::Itself(_) | Self::OwnNode(_) | Self::Proxy { .. } | Self::Routed(_) => true,
             _ => false,
         }
@@ -156,6 +156,7 @@ fn policies(
     match verdict {
         PolicyDecision::Free => write!(f, "no policy restricts {what} {pod}"),
         PolicyDecision::Allowed { by, field } => write!(f, "{by} allows it among {what} {pod}: {field}"),
+        PolicyDecision::Denied { by, field } => write!(f, "{by} denies it among {what} {pod}: {field}"),
         PolicyDecision::Refused(policies) => {
             write!(
                 f,

@@ -6,7 +6,9 @@ use skep_api::{Namespace, ObjectKey, PolicyType};
 
 use crate::{
     facts::{Facts, Pod},
-    policy::{Allow, Party, Policy, PolicyName, restricting},
+    policy::{
+        Action, Allow, ClusterRule, Party, Policy, PolicyDecision, PolicyName, Ports, Tiers, restricting,
+    },
 };
 
 /// Stands for all addresses outside the cluster that no policy names: it is one for documentation.
@@ -106,8 +108,8 @@ impl<'a> End<'a> {
             || group.before.ports != group.after.ports;
         Self {
             group: Some((index, group)),
-            has_new_egress: is_new || old.egress.policies != new.egress.policies,
-            has_new_ingress: is_new || old.ingress.policies != new.ingress.policies,
+            has_new_egress: is_new || old.egress.differs_from(&new.egress),
+            has_new_ingress: is_new || old.ingress.differs_from(&new.ingress),
             before: Some(old),
             after: Some(new),
         }
@@ -196,17 +198,24 @@ struct Rules<'a> {
 /// The policies of one direction, and what each lets through.
 struct Direction<'a> {
     policies: Vec<Policy<'a>>,
-    allows: Vec<Allow>,
+    allows: Vec<(PolicyName, Allow)>,
+    tiers: Tiers<'a>,
 }
 
 impl<'a> Rules<'a> {
     fn of(facts: &'a Facts, key: &'a ObjectKey, pod: &'a Pod) -> Self {
         let direction = |direction| {
             let policies = restricting(facts, &key.namespace, &pod.labels, direction);
-            let allows = policies.iter().flat_map(|policy| policy.allows(direction));
+            let allows = policies.iter().flat_map(|&policy| {
+                policy
+                    .allows(direction)
+                    .into_iter()
+                    .map(move |allow| (policy.name(), allow))
+            });
             Direction {
                 allows: allows.collect(),
                 policies,
+                tiers: Tiers::of(facts, &key.namespace, &pod.labels, direction),
             }
         };
         Self {
@@ -223,6 +232,10 @@ impl<'a> Rules<'a> {
 }
 
 impl Direction<'_> {
+    fn differs_from(&self, other: &Self) -> bool {
+        self.policies != other.policies || self.tiers != other.tiers
+    }
+
     fn refusal(
         &self,
         facts: &Facts,
@@ -234,7 +247,22 @@ impl Direction<'_> {
             Some(port) => allow.admits(facts, peer, server, port),
             None => allow.admits_some(facts, peer, server),
         };
-        let is_free = self.policies.is_empty() || self.allows.iter().any(admits);
-        (!is_free).then(|| self.policies.iter().map(|policy| policy.name()).collect())
+        // A rule that denies some ports leaves the others open.
+        let matches = |rule: &ClusterRule| {
+            let is_partial = rule.action == Action::Deny && rule.connections.ports != Ports::Any;
+            (port.is_some() || !is_partial) && admits(&rule.connections)
+        };
+        let of_namespace = || match self.allows.iter().find(|(_, allow)| admits(allow)) {
+            Some((by, allow)) => PolicyDecision::Allowed {
+                by: by.clone(),
+                field: allow.field.clone(),
+            },
+            None if self.policies.is_empty() => PolicyDecision::Free,
+            None => PolicyDecision::Refused(self.policies.iter().map(|policy| policy.name()).collect()),
+        };
+        self.tiers
+            .decide(matches, of_namespace)
+            .refusal()
+            .map(<[_]>::to_vec)
     }
 }

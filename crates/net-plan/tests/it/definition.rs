@@ -47,7 +47,7 @@ impl World<'_> {
                 })
     }
 
-    fn isolating(&self, pod: &Pod, direction: PolicyType) -> Vec<&NetworkPolicy> {
+    pub(crate) fn isolating(&self, pod: &Pod, direction: PolicyType) -> Vec<&NetworkPolicy> {
         let policies = self.policies.iter().copied();
         let policies = policies.filter(|policy| {
             let types = &policy.spec.policy_types;

@@ -5,6 +5,7 @@
 
 mod balancer;
 mod cluster;
+mod cluster_policies;
 mod connections;
 mod cuts;
 mod definition;

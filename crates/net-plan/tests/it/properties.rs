@@ -2,16 +2,20 @@
 //! `can_reach` allow the same connections as the definition.
 
 use proptest::{option, prelude::*, sample::select, test_runner::TestCaseError};
-use serde_json::json;
+use serde_json::{Value, json};
 use skep_api::{
     IntOrString, IpBlock, Kind, LabelSelector, Namespace, NetworkPolicy, NetworkPolicyEgressRule,
     NetworkPolicyIngressRule, NetworkPolicyPeer, NetworkPolicyPort, NetworkPolicySpec, Object, ObjectKey,
     ObjectMeta, Pod, PolicyType, Protocol, labels,
 };
-use skep_net_plan::reach::{Client, Destination, Port, Server, can_reach};
+use skep_net_plan::{
+    policy::ClusterPolicy,
+    reach::{Client, Destination, Port, Server, can_reach},
+};
 
 use crate::{
     cluster::{NodeA, TCP, UDP, object, service, slice},
+    cluster_policies,
     definition::{Connection, World},
     kernel::{Kernel, Outcome},
 };
@@ -35,6 +39,7 @@ enum Step {
     Namespace(usize, &'static str),
     /// Sets the policy of this number, or removes it.
     Policy(usize, Option<Box<NetworkPolicy>>),
+    ClusterPolicy(usize, Option<Value>),
     /// Sets the service of this number in one of its ways, or removes it.
     Service(usize, Option<usize>),
     Endpoints(usize, usize),
@@ -115,6 +120,7 @@ fn step() -> impl Strategy<Value = Step> {
         2 => (0..PODS.len(), option::of(select(vec!["x", "y", ""]))).prop_map(|(n, label)| Step::Pod(n, label)),
         1 => (0..2_usize, select(vec!["x", "y"])).prop_map(|(n, label)| Step::Namespace(n, label)),
         3 => (0..4_usize, option::weighted(0.8, policy())).prop_map(|(n, policy)| Step::Policy(n, policy.map(Box::new))),
+        2 => (0..3_usize, option::weighted(0.8, cluster_policies::spec())).prop_map(|(n, spec)| Step::ClusterPolicy(n, spec)),
         2 => (0..3_usize, option::weighted(0.8, 0..SERVICES)).prop_map(|(n, variant)| Step::Service(n, variant)),
         2 => (0..3_usize, 0..4_usize).prop_map(|(n, variant)| Step::Endpoints(n, variant)),
     ]
@@ -146,6 +152,7 @@ struct Story {
     pods: Vec<Option<Pod>>,
     namespaces: Vec<Namespace>,
     policies: Vec<Option<NetworkPolicy>>,
+    cluster_policies: Vec<Option<Value>>,
 }
 
 impl Story {
@@ -155,6 +162,7 @@ impl Story {
             pods: vec![None; PODS.len()],
             namespaces: vec![Namespace::default(); NAMESPACES.len()],
             policies: vec![None; 4],
+            cluster_policies: vec![None; 3],
         };
         (0..NAMESPACES.len()).for_each(|n| story.take(Step::Namespace(n, "y")));
         (0..PODS.len()).for_each(|n| story.take(Step::Pod(n, Some("x"))));
@@ -173,6 +181,14 @@ impl Story {
                 }
             }
             Step::Policy(n, policy) => self.policy(n, policy.map(|policy| *policy)),
+            Step::ClusterPolicy(n, spec) => {
+                let name = format!("policy-{n}");
+                match &spec {
+                    Some(spec) => self.node.set(&cluster_policies::policy(&name, spec)),
+                    None => self.remove(ClusterPolicy::kind(), &ObjectKey::cluster(name)),
+                }
+                self.cluster_policies[n] = spec;
+            }
             Step::Service(n, variant) => {
                 let name = format!("service-{n}");
                 match variant {
@@ -230,6 +246,7 @@ impl Story {
             namespaces: &self.namespaces,
             policies: self.policies.iter().flatten().collect(),
         };
+        let specs: Vec<&Value> = self.cluster_policies.iter().flatten().collect();
         let pods: Vec<&Pod> = self.pods.iter().flatten().collect();
         let pairs = pods
             .iter()
@@ -242,8 +259,8 @@ impl Story {
                     protocol,
                     port,
                 };
-                let leaves = world.may_leave(connection);
-                let arrives = world.may_arrive(connection);
+                let leaves = cluster_policies::allows(&world, &specs, PolicyType::Egress, connection);
+                let arrives = cluster_policies::allows(&world, &specs, PolicyType::Ingress, connection);
                 let destination = Destination {
                     server: Server::Pod(to.metadata.key()),
                     port: Some(Port::Number(port)),
@@ -275,7 +292,7 @@ impl Story {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 96, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 192, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn changes_add_up_to_the_whole_and_the_whole_is_as_defined(steps in prop::collection::vec(step(), 1..16)) {

@@ -7,6 +7,7 @@ use skep_api::{
     NodeConditionType, NodePool, Object, ObjectKey, PersistentVolume, PersistentVolumeClaim, Pod, PodPhase,
     PolicyType, Resource, ResourceList, Service, Time, health, stack::Ending, well_known,
 };
+use skep_net_plan::policy::ClusterPolicy;
 use skep_state::State;
 
 use super::{
@@ -240,6 +241,16 @@ fn policies(state: &State) -> Policies {
                 opened.insert(&metadata.namespace);
             }
         }
+    }
+    for policy in state
+        .objects(ClusterPolicy::kind(), None)
+        .filter_map(|object| ClusterPolicy::of(object))
+    {
+        policies.total += 1;
+        let namespaces = state
+            .list::<skep_api::Namespace>(None)
+            .filter(|namespace| policy.denies_by_default(namespace));
+        isolated.extend(namespaces.map(|namespace| &namespace.metadata.name));
     }
     policies.default_deny_namespaces = isolated.difference(&opened).count() as u64;
     let uses_engine = |node: &&Node| node.metadata.annotations.contains_key("skep.io/pod-network");

@@ -6,7 +6,10 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use skep_api::{Kind, Object, ObjectKey, Struct, convert, custom::GATEWAYS_SINCE};
 use skep_net_gateway::Plan;
-use skep_net_plan::facts::{PROXY_NAME, reduced};
+use skep_net_plan::{
+    facts::{PROXY_NAME, reduced},
+    policy::ClusterPolicy,
+};
 use skep_proto::Removal;
 use skep_state::State;
 
@@ -73,7 +76,8 @@ impl Feed {
                 for event in events {
                     plans.extend(skep_net_gateway::affected(state, event));
                     // No object of the state may pass for a plan.
-                    names.extend((!event.kind.is_custom()).then(|| (event.kind, (*event.key).clone())));
+                    let is_fact = !event.kind.is_custom() || event.kind == ClusterPolicy::kind();
+                    names.extend(is_fact.then(|| (event.kind, (*event.key).clone())));
                 }
             }
             Err(_) => (names, plans) = (self.all(state), BTreeSet::from_iter(skep_net_gateway::all(state))),
@@ -119,7 +123,10 @@ impl Feed {
     }
 
     fn all(&self, state: &State) -> BTreeSet<Name> {
-        let objects = Kind::ALL.into_iter().flat_map(|kind| state.objects(kind, None));
+        let objects = Kind::ALL
+            .into_iter()
+            .chain([ClusterPolicy::kind()])
+            .flat_map(|kind| state.objects(kind, None));
         let present = objects.map(|object| (object.kind(), object.key()));
         present.chain(self.documents.keys().cloned()).collect()
     }

@@ -6,6 +6,7 @@ use skep_api::{
 };
 use skep_net_plan::{
     names::Names,
+    policy::ClusterPolicy,
     reach::{self, Client, Destination, Reachability, Reason},
 };
 use skep_proto::{CanReachRequest, CanReachResponse};
@@ -13,7 +14,7 @@ use skep_proto::{CanReachRequest, CanReachResponse};
 use super::{facts::facts_of, names};
 use crate::{blocking::long, failure::Failure, replica::Replica};
 
-/// Everything that decides about connections.
+/// The built-in kinds that decide about connections.
 const KINDS: [Kind; 9] = [
     Namespace::KIND,
     Node::KIND,
@@ -44,7 +45,7 @@ pub(crate) fn can_reach(replica: &Replica, request: &CanReachRequest) -> Result<
     };
     let client = client.unwrap_or_else(|| names::any_pod(namespace));
     let answer = long(|| {
-        let facts = facts_of(&state, &KINDS);
+        let facts = facts_of(&state, &[KINDS.as_slice(), &[ClusterPolicy::kind()]].concat());
         let found = to.resolved(
             Names::new(&facts, &settings).asked_by(&client.metadata.namespace, &client.metadata.name),
             &names::conf(&state, &client, &settings),

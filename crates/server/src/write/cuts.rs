@@ -13,7 +13,7 @@ use skep_api::{
 use skep_controllers::topmost_owner;
 use skep_net_plan::{
     facts::{self, Facts, number, protocol_name},
-    policy::label_keys,
+    policy::{ClusterPolicy, label_keys},
     reach::{self, Cuts, Group},
 };
 use skep_proto::PlannedCut;
@@ -36,7 +36,12 @@ pub(super) fn planned<'a>(
     if !changed.any(matters) {
         return (Vec::new(), false);
     }
-    let kinds = [Namespace::KIND, NetworkPolicy::KIND, EgressPolicy::KIND];
+    let kinds = [
+        Namespace::KIND,
+        NetworkPolicy::KIND,
+        EgressPolicy::KIND,
+        ClusterPolicy::kind(),
+    ];
     let old = facts_of(before, &kinds);
     let new = facts_of(after, &kinds);
     if !has_policies(&new) {
@@ -69,7 +74,9 @@ pub(super) fn planned<'a>(
 }
 
 fn has_policies(facts: &Facts) -> bool {
-    facts.list::<NetworkPolicy>(None).next().is_some() || facts.list::<EgressPolicy>(None).next().is_some()
+    facts.list::<NetworkPolicy>(None).next().is_some()
+        || facts.list::<EgressPolicy>(None).next().is_some()
+        || !facts.cluster_policies().is_empty()
 }
 
 /// True for objects that decide about connections, or have labels that policies may go by.
@@ -77,6 +84,7 @@ fn matters(object: &Object) -> bool {
     let kinds = [
         Kind::NetworkPolicy,
         Kind::EgressPolicy,
+        ClusterPolicy::kind(),
         Kind::Namespace,
         Kind::Pod,
     ];

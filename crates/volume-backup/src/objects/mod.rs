@@ -60,8 +60,9 @@ const FIRST: [&str; 13] = [
 const POD_MUTATION: &str = "pod mutation";
 
 /// Kinds that have to be there when controllers create pods. Saved pods have been mutated already, and so precede the bindings.
-const BEFORE_CONTROLLERS: [&str; 11] = [
+const BEFORE_CONTROLLERS: [&str; 12] = [
     "Service",
+    "ClusterNetworkPolicy",
     "NetworkPolicy",
     "EgressPolicy",
     "LimitRange",

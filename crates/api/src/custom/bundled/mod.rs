@@ -21,6 +21,9 @@ pub const GATEWAYS_SINCE: u32 = 10;
 /// The first format with MetalLB's kinds.
 pub const METALLB_SINCE: u32 = 11;
 
+/// The first format with ClusterNetworkPolicies.
+pub const CLUSTER_POLICIES_SINCE: u32 = 22;
+
 /// A replica refuses objects of a kind that it lacks, so another kind needs another format.
 const FILES: &[(u32, &str)] = &[
     (GATEWAYS_SINCE, include_str!("gateway.yaml")),
@@ -34,6 +37,10 @@ const FILES: &[(u32, &str)] = &[
     (
         crate::secret_operators::SINCE,
         include_str!("sealed_secrets.yaml"),
+    ),
+    (
+        CLUSTER_POLICIES_SINCE,
+        include_str!("cluster_network_policy.yaml"),
     ),
 ];
 

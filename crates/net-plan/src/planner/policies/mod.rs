@@ -1,5 +1,7 @@
 //! The rules of the policies of one namespace, for the node's pods.
 
+mod tiers;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::IpAddr,
@@ -18,7 +20,7 @@ use super::{
 use crate::{
     facts::Facts,
     links::hash,
-    policy::{Allow, Peer, Policy, Ports, Selection, restricting},
+    policy::{Allow, Peer, Policy, Ports, Selection, Tiers, restricting},
     rules::{ConnectionState, Field, Name, Rule, SetKind, Step, Test, Value, Verdict},
 };
 
@@ -45,8 +47,9 @@ pub(super) fn part(
     for pod in pods {
         for direction in [PolicyType::Ingress, PolicyType::Egress] {
             let restricting = restricting(facts, namespace, &pod.labels, direction);
-            if let Some(address) = stack.of_pod(pod.address).filter(|_| !restricting.is_empty()) {
-                policies.restrict(pod, address, direction, &restricting);
+            let tiers = Tiers::of(facts, namespace, &pod.labels, direction);
+            if let Some(address) = stack.of_pod(pod.address) {
+                policies.restrict(pod, address, direction, &restricting, &tiers);
             }
         }
     }
@@ -59,6 +62,15 @@ pub(super) fn representatives<'a>(
     namespace: &str,
     pods: &[&'a LocalPod],
 ) -> Vec<&'a LocalPod> {
+    // A pod's sets then depend on the combination of its policies.
+    if !facts.cluster_policies().is_empty() {
+        let mut seen = BTreeSet::new();
+        return pods
+            .iter()
+            .copied()
+            .filter(|&pod| seen.insert(&pod.labels))
+            .collect();
+    }
     let network = facts
         .list::<NetworkPolicy>(Some(namespace))
         .map(|(_, policy)| &policy.spec.pod_selector);
@@ -80,25 +92,28 @@ struct Policies<'a> {
 }
 
 impl Policies<'_> {
-    /// Evaluates the policies of a pod; connections that none accepts are counted, logged and dropped.
-    fn restrict(&mut self, pod: &LocalPod, address: IpAddr, direction: PolicyType, policies: &[Policy<'_>]) {
-        let word = word(direction);
+    /// Sends the connections of a pod through its policies, if it has any.
+    fn restrict(
+        &mut self,
+        pod: &LocalPod,
+        address: IpAddr,
+        direction: PolicyType,
+        policies: &[Policy<'_>],
+        tiers: &Tiers<'_>,
+    ) {
         let jump = |chain| rule([verdict(Verdict::Jump(chain))]);
         let mut rules: Vec<Rule> = policies
             .iter()
             .map(|policy| jump(self.chain(*policy, direction)))
             .collect();
-        let log = Step::Log(format!("{word} {}", pod.interface));
-        let limit = Step::Limit {
-            per_minute: LOGGED_PER_MINUTE,
-            burst: LOGGED_AT_ONCE,
-        };
-        rules.extend([
-            rule([Step::State(&[ConnectionState::Invalid]), verdict(Verdict::Drop)]),
-            rule([Step::Count, limit, log]),
-            rule([verdict(Verdict::Drop)]),
-        ]);
-        let name: Name = format!("{word}-{}", pod.interface).into();
+        if !rules.is_empty() {
+            rules.extend(refusal(pod, direction));
+        }
+        let rules = self.with_tiers(pod, direction, tiers, rules);
+        if rules.is_empty() {
+            return;
+        }
+        let name: Name = format!("{}-{}", word(direction), pod.interface).into();
         self.part.chain(name.clone(), rules);
         let map = match direction {
             PolicyType::Ingress => INGRESS,
@@ -115,7 +130,7 @@ impl Policies<'_> {
             let allows = policy.allows(direction);
             let rules = allows
                 .iter()
-                .flat_map(|allow| self.accept(&name, allow, direction));
+                .flat_map(|allow| self.matching(&name, allow, direction, &Verdict::Accept));
             let rules = rules.collect();
             self.part.chain(name.clone(), rules);
         }
@@ -123,11 +138,8 @@ impl Policies<'_> {
     }
 
     /// Empty if the rule cannot match this family.
-    fn accept(&mut self, chain: &Name, allow: &Allow, direction: PolicyType) -> Vec<Rule> {
-        let peer = match direction {
-            PolicyType::Ingress => Field::Source,
-            PolicyType::Egress => Field::Destination,
-        };
+    fn matching(&mut self, chain: &Name, allow: &Allow, direction: PolicyType, then: &Verdict) -> Vec<Rule> {
+        let peer = peer_field(direction);
         let [index, from, port] = allow.at;
         let mut steps = Vec::new();
         let mut rules = Vec::new();
@@ -173,7 +185,7 @@ impl Policies<'_> {
                 if direction == PolicyType::Ingress && !is_everyone {
                     let members = Members::Nodes(*block, except.clone());
                     let of_nodes = steps.iter().cloned().chain([self.group(group, members, peer)]);
-                    rules.push(Rule(of_nodes.chain([verdict(Verdict::Accept)]).collect()));
+                    rules.push(Rule(of_nodes.chain([verdict(then.clone())]).collect()));
                 }
                 steps.extend(addresses(peer, *block, except));
             }
@@ -183,7 +195,7 @@ impl Policies<'_> {
                 steps.push(self.group(group, Members::Hosts { namespace, names }, peer));
             }
         }
-        steps.push(verdict(Verdict::Accept));
+        steps.push(verdict(then.clone()));
         rules.push(Rule(steps));
         rules
     }
@@ -213,6 +225,27 @@ impl Policies<'_> {
     }
 }
 
+/// Counts, logs and drops a connection.
+fn refusal(pod: &LocalPod, direction: PolicyType) -> [Rule; 3] {
+    let log = Step::Log(format!("{} {}", word(direction), pod.interface));
+    let limit = Step::Limit {
+        per_minute: LOGGED_PER_MINUTE,
+        burst: LOGGED_AT_ONCE,
+    };
+    [
+        rule([Step::State(&[ConnectionState::Invalid]), verdict(Verdict::Drop)]),
+        rule([Step::Count, limit, log]),
+        rule([verdict(Verdict::Drop)]),
+    ]
+}
+
+fn peer_field(direction: PolicyType) -> Field {
+    match direction {
+        PolicyType::Ingress => Field::Source,
+        PolicyType::Egress => Field::Destination,
+    }
+}
+
 fn addresses(end: Field, block: Cidr, except: &[Cidr]) -> impl Iterator<Item = Step> {
     let outside = except
         .iter()
@@ -226,7 +259,10 @@ fn chain_name(policy: Policy<'_>, direction: PolicyType) -> Name {
         Policy::Network(_) => word(direction),
         Policy::Egress(_) => "names",
     };
-    let key = policy.name().key.to_string();
+    bounded_name(kind, &policy.name().key.to_string())
+}
+
+fn bounded_name(kind: &str, key: &str) -> Name {
     if key.len() <= NAME_MAX {
         return format!("{kind}/{key}").into();
     }
