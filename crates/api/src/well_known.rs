@@ -99,3 +99,9 @@ pub const COPY_FROM_IMAGE: &str = "skep.io/copy-from-image";
 
 /// The Secret in `kube-system` with the CA for the certificates of Services.
 pub const SERVICES_CA: &str = "skep-services-ca";
+
+/// Node taint: a cloud controller manager has yet to initialize the node.
+pub const CLOUD_UNINITIALIZED: &str = "node.cloudprovider.kubernetes.io/uninitialized";
+
+/// Node annotation, `external`: its agent expects a cloud controller manager.
+pub const CLOUD_PROVIDER: &str = "skep.io/cloud-provider";

@@ -1,5 +1,6 @@
 //! Running a cluster: one machine and several, their failures and recovery, and monitoring.
 
+mod cloud_manager;
 mod crash_recovery;
 mod dashboard;
 mod dashboard_operations;

@@ -28,12 +28,20 @@ pub struct Node {
 }
 
 impl Node {
-    /// True if a provider's id means this node: it is the one that the agent states, or else ends in the node's name.
+    /// True if a provider's id means this node: it is the one that the agent or a cloud's manager states, or else ends in the node's name.
     pub fn is_instance(&self, id: &str) -> bool {
         match self.status.node_info.provider_id.as_str() {
+            "" if !id.is_empty() && id == self.spec.provider_id => true,
             "" => id.rsplit('/').next() == Some(&self.metadata.name),
             stated => stated == id,
         }
+    }
+
+    /// True if its agent runs with `--cloud-provider external`.
+    pub fn has_cloud_manager(&self) -> bool {
+        self.metadata
+            .annotations
+            .contains_key(crate::well_known::CLOUD_PROVIDER)
     }
 }
 
@@ -293,6 +301,16 @@ pub struct NodeAddress {
     pub r#type: NodeAddressType,
     /// The address or name.
     pub address: String,
+}
+
+impl NodeAddress {
+    /// True for the types that a node's agent reports. Clients write the others.
+    pub fn is_reported(&self) -> bool {
+        matches!(
+            self.r#type,
+            NodeAddressType::InternalIP | NodeAddressType::Hostname
+        )
+    }
 }
 
 /// The kind of an address.

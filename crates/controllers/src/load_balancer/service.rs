@@ -12,7 +12,7 @@ use skep_admission::{
 };
 use skep_api::{
     ADDRESS_SHARING_SINCE, AddressPool, Condition, ConditionStatus, Exposure, IpFamily, Kind, Namespace,
-    ObjectKey, Protocol, Resource, Service, ServicePort, ServiceStatus, ServiceType, reserved_port,
+    Node, ObjectKey, Protocol, Resource, Service, ServicePort, ServiceStatus, ServiceType, reserved_port,
 };
 use skep_state::{Claim, State, StateEvent};
 
@@ -75,7 +75,10 @@ impl Controller for LoadBalancerController {
         {
             return balanced(state, |service| service.metadata.namespace == after.metadata.name);
         }
-        if nodes::concerns(event) {
+        let changes_cloud = versions::<Node>(event).is_some_and(|(before, after)| {
+            before.map(Node::has_cloud_manager) != after.map(Node::has_cloud_manager)
+        });
+        if changes_cloud || nodes::concerns(event) {
             return balanced(state, |service| service.exposure() != Some(Exposure::Pool));
         }
         Vec::new()
@@ -93,21 +96,16 @@ impl Controller for LoadBalancerController {
         let is_ours = service.spec.r#type == ServiceType::LoadBalancer
             && service.spec.load_balancer_class.is_none()
             && !service.metadata.is_deleting();
-        let is_metallbs = is_ours && is_metallb_installed(ctx.state);
-        if is_metallbs {
-            let note = EventNote::normal(
-                service,
-                NAME,
-                "ForeignController",
-                "MetalLB is installed, so skep leaves the address to it",
-            );
+        let other = is_ours.then(|| other_controller(ctx.state, service)).flatten();
+        if let Some(message) = other {
+            let note = EventNote::normal(service, NAME, "ForeignController", message);
             result
                 .events
                 .extend((!is_recorded(ctx.state, &note)).then_some(note));
         }
         let known = Condition::find(&service.status.conditions, Exposure::CONDITION);
         let publisher = foreign::of_service(service);
-        let status = if is_ours && !is_metallbs && publisher.is_none() {
+        let status = if is_ours && other.is_none() && publisher.is_none() {
             let outcome = outcome(ctx, service);
             result.events.extend(warnings(ctx.state, service, &outcome));
             let awaits_format = ctx.state.format() < ADDRESS_SHARING_SINCE && service.sharing_key().is_some();
@@ -136,6 +134,17 @@ impl Controller for LoadBalancerController {
         }
         result
     }
+}
+
+/// The reason why another program gives the Service its address. On a cloud, the nodes' addresses may be public ones.
+fn other_controller(state: &State, service: &Service) -> Option<&'static str> {
+    if is_metallb_installed(state) {
+        return Some("MetalLB is installed, so skep leaves the address to it");
+    }
+    let mut nodes = state.list::<Node>(None).peekable();
+    let is_on_cloud = nodes.peek().is_some() && nodes.all(Node::has_cloud_manager);
+    (is_on_cloud && service.exposure().is_none() && state.list::<AddressPool>(None).next().is_none())
+        .then_some("all nodes have --cloud-provider external, so skep leaves the address to the cloud controller manager")
 }
 
 /// The new events: why the Service has no address or not the requested one, and annotations without effect.

@@ -1,8 +1,8 @@
 //! Merges an agent's report into its Node; a heartbeat alone is no change.
 
 use skep_api::{
-    Kind, Node, NodeAddressType, NodeCondition, NodeDaemonEndpoints, NodeEngine, NodeStatus, Resource, Time,
-    csi, format::KUBERNETES_1_36_SINCE, node_limits,
+    Kind, Node, NodeCondition, NodeDaemonEndpoints, NodeEngine, NodeStatus, Resource, Time, csi,
+    format::KUBERNETES_1_36_SINCE, node_limits,
 };
 use skep_state::{Change, State};
 
@@ -74,11 +74,10 @@ pub(crate) fn status_change(
         .iter()
         .filter(|name| !name.starts_with(csi::UNIQUE_PREFIX) && !reported.volumes_in_use.contains(name));
     status.volumes_in_use.extend(others.cloned());
-    let own = [NodeAddressType::InternalIP, NodeAddressType::Hostname];
     let foreign = stored
         .addresses
         .iter()
-        .filter(|one| !own.contains(&one.r#type) && !reported.addresses.contains(one));
+        .filter(|one| !one.is_reported() && !reported.addresses.contains(one));
     status.addresses.extend(foreign.cloned());
     for (name, amount) in &stored.capacity {
         if !reported.capacity.contains_key(name) && is_advertised(node, name) {

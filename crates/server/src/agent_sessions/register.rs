@@ -5,6 +5,7 @@ use skep_admission::{older_agents, plugins::mutual_tls};
 use skep_api::{
     FieldError, Kind, Node, NodeSpec, Object, ObjectKey, ObjectMeta, Reason, convert, names, node_label,
     tunnels::Tunnels,
+    well_known::{CLOUD_PROVIDER, CLOUD_UNINITIALIZED},
 };
 use skep_pki::Certificate;
 use skep_proto::Hello;
@@ -58,6 +59,15 @@ pub(super) fn reported_node(hello: &Hello) -> Result<Node, Failure> {
     if names::dns_subdomain(&hello.server_name).is_none() {
         let annotations = &mut node.metadata.annotations;
         annotations.insert(SERVER_NAME_ANNOTATION.to_owned(), hello.server_name.clone());
+    }
+    if node
+        .spec
+        .taints
+        .iter()
+        .any(|taint| taint.key == CLOUD_UNINITIALIZED)
+    {
+        let annotations = &mut node.metadata.annotations;
+        annotations.insert(CLOUD_PROVIDER.to_owned(), "external".to_owned());
     }
     if node.metadata.name != hello.node_name {
         return Err(invalid(
@@ -164,6 +174,7 @@ fn changes(state: &State, reported: &Node) -> Vec<Change> {
         older_agents::ANNOTATION,
         mutual_tls::POD_NETWORK_ANNOTATION,
         SERVER_NAME_ANNOTATION,
+        CLOUD_PROVIDER,
         Tunnels::ANNOTATION,
     ] {
         let has_it = |node: &Node| node.metadata.annotations.contains_key(key);
@@ -171,6 +182,9 @@ fn changes(state: &State, reported: &Node) -> Vec<Change> {
             let node = changed.get_or_insert_with(|| stored.clone());
             node.metadata.annotations.remove(key);
         }
+    }
+    if reported.has_cloud_manager() && !stored.has_cloud_manager() {
+        await_cloud_manager(changed.get_or_insert_with(|| stored.clone()), reported);
     }
     let status = status_change(stored, &reported.status, state.format(), now());
     let with_status = status.map(|status| Node {
@@ -200,8 +214,27 @@ fn new_node(state: &State, reported: &Node) -> Node {
         },
         status: in_format(&reported.status, state.format()),
     };
+    if reported.has_cloud_manager() {
+        await_cloud_manager(&mut node, reported);
+    }
     stamp(&mut node.metadata, now());
     node
+}
+
+/// A manager initializes the nodes with its taint, and looks their machines up by `spec.providerID`, or else by name.
+fn await_cloud_manager(node: &mut Node, reported: &Node) {
+    let spec = &mut node.spec;
+    if spec.provider_id.is_empty() {
+        spec.provider_id
+            .clone_from(&reported.status.node_info.provider_id);
+        let wanted = reported
+            .spec
+            .taints
+            .iter()
+            .find(|taint| taint.key == CLOUD_UNINITIALIZED);
+        spec.taints.retain(|taint| taint.key != CLOUD_UNINITIALIZED);
+        spec.taints.extend(wanted.cloned());
+    }
 }
 
 #[cfg(test)]

@@ -89,6 +89,12 @@ pub(super) fn own_status(live: &Object, new: &mut Object) {
         (Object::PersistentVolume(live), Object::PersistentVolume(new)) => {
             new.status.replication.clone_from(&live.status.replication);
         }
+        // A cloud's manager replaces the whole list, but the tunnels between nodes end at the agent's address.
+        (Object::Node(live), Object::Node(new)) if live.has_cloud_manager() => {
+            let reported = live.status.addresses.iter().filter(|one| one.is_reported());
+            let added = new.status.addresses.iter().filter(|one| !one.is_reported());
+            new.status.addresses = reported.chain(added).cloned().collect();
+        }
         (Object::Deployment(live), Object::Deployment(new)) => {
             new.status.rollout.clone_from(&live.status.rollout);
         }

@@ -15,8 +15,8 @@ use skep_agent::{
     IngressConfig, NodeIp, PodNetwork, SoftThreshold,
 };
 use skep_api::{
-    Quantity, ResourceList, Taint, duration, node_label,
-    well_known::{POOL, ZONE},
+    Quantity, ResourceList, Taint, TaintEffect, duration, node_label,
+    well_known::{CLOUD_UNINITIALIZED, POOL, ZONE},
 };
 use skep_cli::parse_taint;
 
@@ -84,7 +84,10 @@ pub(crate) struct NodeArgs {
     /// Start pods also on volumes that a CSI driver provides as plain directories, as a kubelet does
     #[arg(long, help_heading = NODE)]
     no_csi_mount_check: bool,
-    /// Id of this machine at the node autoscaler's externalgrpc provider, unless it ends in the node's name
+    /// Take no ordinary pods until a cloud controller manager has initialized this node
+    #[arg(long, value_name = "external", value_parser = ["external"], help_heading = NODE)]
+    cloud_provider: Option<String>,
+    /// Id of this machine for a cloud controller manager or the node autoscaler's externalgrpc provider, if its name is not enough
     #[arg(long, value_name = "ID", help_heading = NODE)]
     provider_id: Option<String>,
     /// Let a Wake-on-LAN pool power this machine off when it is idle, with a shell command such as 'systemctl poweroff'
@@ -180,6 +183,12 @@ impl NodeArgs {
             config.labels.extend(value);
         }
         config.taints.clone_from(&self.taints);
+        config.taints.extend(self.cloud_provider.is_some().then(|| Taint {
+            key: CLOUD_UNINITIALIZED.to_owned(),
+            value: "true".to_owned(),
+            effect: TaintEffect::NoSchedule,
+            time_added: None,
+        }));
         config.node_ip = match (self.node_ip, &self.node_interface) {
             (Some(address), _) => NodeIp::Address(address),
             (None, Some(name)) => NodeIp::Interface(name.clone()),
