@@ -7,8 +7,10 @@ mod controls;
 mod harden;
 mod policy;
 mod standard;
+mod strict;
 
 pub use controls::{CONTROLS, Control};
 pub use harden::{harden, harden_ephemeral};
 pub use policy::{Policy, ineffective_labels};
 pub use standard::{Standard, Violation};
+pub use strict::harden_strictly;

@@ -8,7 +8,7 @@ use skep_api::{
 };
 use skep_state::State;
 
-use crate::Standard;
+use crate::{Standard, strict};
 
 const PREFIX: &str = "pod-security.kubernetes.io/";
 const HARDEN: &str = "skep.io/harden";
@@ -24,6 +24,8 @@ pub struct Policy {
     pub audit: Standard,
     /// Missing fields are filled in.
     pub harden: bool,
+    /// So are a read-only root file system and limits.
+    pub is_strict: bool,
     /// `namespace` or `user`, if one of them is exempt.
     pub exemption: Option<&'static str>,
 }
@@ -80,6 +82,10 @@ impl Policy {
                 Some("enforce-version") => self.enforce.version = version(value),
                 Some("warn-version") => self.warn.version = version(value),
                 Some("audit-version") => self.audit.version = version(value),
+                None if name == HARDEN && value == strict::NAME => {
+                    self.harden = true;
+                    self.is_strict = true;
+                }
                 None if name == HARDEN => self.harden = value.parse().unwrap_or(self.harden),
                 _ => {}
             }
@@ -105,6 +111,7 @@ impl From<&PodSecurityConfigurationSpec> for Policy {
             warn: standard(spec.warn, &spec.warn_version),
             audit: standard(spec.audit, &spec.audit_version),
             harden: spec.harden,
+            is_strict: false,
             exemption: None,
         }
     }
@@ -118,10 +125,11 @@ pub fn ineffective_labels(state: &State, namespace: &Namespace) -> Vec<String> {
         _ if is_exempt => {
             Some("has no effect: the PodSecurityConfiguration exempts this namespace".to_owned())
         }
+        None if value == strict::NAME => None,
         None => value
             .parse::<bool>()
             .is_err()
-            .then(|| format!("`{value}` has no effect: write \"true\" or \"false\"")),
+            .then(|| format!("`{value}` has no effect: write \"true\", \"strict\" or \"false\"")),
         Some("enforce" | "warn" | "audit") => None,
         Some("enforce-version" | "warn-version" | "audit-version") => value
             .parse::<SecurityVersion>()

@@ -29,6 +29,7 @@ pub static STEPS: &[Step] = &[
     Step::Pod("WorkloadTier/requests", tier::admit_requests),
     Step::Pod("LimitRanger/requests", limit_ranger::default_requests),
     Step::Pod("PodDefaults/requests", pod_defaults::requests),
+    Step::Pod("PodSecurity/strict", pod_security::add_strict_defaults),
     Step::Pod("MemoryPressure", |_, pod| memory_pressure::tolerate(pod)),
     Step::Pod("ServiceAccount", service_account::admit),
     Step::Pod("Priority", priority::admit),
@@ -88,6 +89,7 @@ mod tests {
             WorkloadTier/requests
             LimitRanger/requests
             PodDefaults/requests
+            PodSecurity/strict
             MemoryPressure
             ServiceAccount
             Priority

@@ -1,5 +1,6 @@
 //! `skep audit`: the workloads whose pods fail a standard, worst first, each with the patch that fixes it.
 
+mod level;
 mod patch;
 mod text;
 
@@ -7,10 +8,11 @@ use std::{cmp::Reverse, collections::BTreeMap, iter::successors, ptr};
 
 use serde::Serialize;
 use serde_json::Value;
-use skep_api::{Kind, Object, ObjectMeta, Pod, Resource, SecurityLevel};
+use skep_api::{Kind, Object, ObjectMeta, Pod, Resource};
 use skep_state::State;
 
-use crate::{CONTROLS, Policy, Standard};
+pub use self::level::Level;
+use crate::{CONTROLS, Policy, strict};
 
 /// The most findings in a report.
 const FINDINGS_MAX: usize = 1000;
@@ -42,7 +44,7 @@ pub struct Finding {
     /// The number of its failing pods.
     pub pods: usize,
     /// The lowest level that it fails.
-    pub fails: SecurityLevel,
+    pub fails: String,
     /// True if its namespace would refuse the pod today.
     pub refused: bool,
     /// Of its worst pod, worst first.
@@ -63,21 +65,21 @@ struct Group<'a> {
 
 impl Report {
     /// Audits one namespace, or all.
-    pub fn of(state: &State, namespace: Option<&str>, standard: Standard) -> Self {
+    pub fn of(state: &State, namespace: Option<&str>, level: Level) -> Self {
         let pods: Vec<&Pod> = state
             .list::<Pod>(namespace)
             .filter(|pod| !pod.is_terminal())
             .collect();
-        let mut groups = groups(state, &pods, standard);
+        let mut groups = groups(state, &pods, level);
         groups.sort_by_key(|group| Reverse((group.harm, group.pods)));
         Self {
-            standard: standard.to_string(),
+            standard: level.to_string(),
             pods: pods.len(),
             failing_pods: groups.iter().map(|group| group.pods).sum(),
             findings: groups
                 .iter()
                 .take(FINDINGS_MAX)
-                .map(|group| group.finding(state, standard))
+                .map(|group| group.finding(state, level))
                 .collect(),
             omitted: groups.len().saturating_sub(FINDINGS_MAX),
         }
@@ -85,40 +87,44 @@ impl Report {
 }
 
 impl Group<'_> {
-    fn finding(&self, state: &State, standard: Standard) -> Finding {
+    fn finding(&self, state: &State, level: Level) -> Finding {
         let pod = self.worst;
         let (kind, meta) = self
             .workload
             .map_or((Kind::Pod, &pod.metadata), |one| (one.kind(), one.meta()));
-        let violations = Vec::from_iter(standard.violations(&pod.spec));
+        let violations = Vec::from_iter(level.standard.violations(&pod.spec));
         Finding {
             namespace: meta.namespace.clone(),
             object: format!("{}/{}", kind.singular(), meta.name),
             pods: self.pods,
             fails: violations
                 .first()
-                .map_or(standard.level, |worst| worst.control.level),
+                .map_or(strict::NAME.to_owned(), |worst| worst.control.level.to_string()),
             refused: !Policy::of(state, &meta.namespace, None).enforce.allows(&pod.spec),
-            violations: violations.iter().map(ToString::to_string).collect(),
+            violations: violations
+                .iter()
+                .map(ToString::to_string)
+                .chain(level.strict_violations(&pod.spec))
+                .collect(),
             patch: match self.workload.and_then(Object::pod_template) {
                 Some((template, path)) => patch::fixing(
-                    standard,
+                    level,
                     &template.metadata,
                     &template.spec,
                     &format!("/{}", path.replace('.', "/")),
                 ),
-                None => patch::fixing(standard, &pod.metadata, &pod.spec, ""),
+                None => patch::fixing(level, &pod.metadata, &pod.spec, ""),
             },
             immutable: matches!(kind, Kind::Pod | Kind::Job),
         }
     }
 }
 
-fn groups<'a>(state: &'a State, pods: &[&'a Pod], standard: Standard) -> Vec<Group<'a>> {
+fn groups<'a>(state: &'a State, pods: &[&'a Pod], level: Level) -> Vec<Group<'a>> {
     let mut groups = BTreeMap::new();
     for (pod, harm) in pods
         .iter()
-        .map(|pod| (*pod, harm(standard, pod)))
+        .map(|pod| (*pod, harm(level, pod)))
         .filter(|(_, harm)| *harm > 0)
     {
         let workload = workload_of(state, pod);
@@ -137,15 +143,15 @@ fn groups<'a>(state: &'a State, pods: &[&'a Pod], standard: Standard) -> Vec<Gro
     groups.into_values().collect()
 }
 
-/// One bit for each failed control, the worst the highest.
-fn harm(standard: Standard, pod: &Pod) -> u32 {
-    let bits = standard.violations(&pod.spec).filter_map(|one| {
+/// One bit for each failed control, the worst the highest; the lowest is for the additions of `strict`.
+fn harm(level: Level, pod: &Pod) -> u32 {
+    let bits = level.standard.violations(&pod.spec).filter_map(|one| {
         CONTROLS
             .iter()
             .rev()
             .position(|control| ptr::eq(control, one.control))
     });
-    bits.map(|bit| 1 << bit).sum()
+    bits.map(|bit| 2_u32 << bit).sum::<u32>() + u32::from(!level.strict_violations(&pod.spec).is_empty())
 }
 
 /// The pod's controller, or the Deployment or CronJob above that.

@@ -3,10 +3,10 @@
 use serde_json::{Value, json};
 use skep_api::{APPARMOR_ANNOTATION, ObjectMeta, PodSpec};
 
-use crate::Standard;
+use super::Level;
 
 /// `pointer` leads to the parent of `metadata` and `spec`.
-pub(super) fn fixing(standard: Standard, meta: &ObjectMeta, spec: &PodSpec, pointer: &str) -> Vec<Value> {
+pub(super) fn fixing(level: Level, meta: &ObjectMeta, spec: &PodSpec, pointer: &str) -> Vec<Value> {
     // No manifest has ephemeral containers.
     let spec = PodSpec {
         ephemeral_containers: Vec::new(),
@@ -15,7 +15,7 @@ pub(super) fn fixing(standard: Standard, meta: &ObjectMeta, spec: &PodSpec, poin
     let mut annotations = meta.annotations.clone();
     let mut fixed = spec.clone();
     annotations.retain(|name, value| !(name.starts_with(APPARMOR_ANNOTATION) && value == "unconfined"));
-    standard.fix(&mut fixed);
+    level.fix(&mut fixed);
     let document = |annotations, spec| json!({ "metadata": { "annotations": annotations }, "spec": spec });
     let mut operations = Vec::new();
     diff(

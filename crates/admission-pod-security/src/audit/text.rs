@@ -80,6 +80,12 @@ impl Finding {
                 "  Caution: the volumes become empty and temporary; move data that must last to a claim"
             )?;
         }
+        if patch.contains("limits") || patch.contains("readOnlyRootFilesystem") {
+            writeln!(
+                f,
+                "  Caution: compare the limits with `skep top pods`, and mount a volume wherever the program writes"
+            )?;
+        }
         if patch.contains(&format!(":{NON_ROOT_ID}")) {
             writeln!(
                 f,

@@ -167,7 +167,11 @@ fn the_patch_of_an_audit_fixes_every_control_in_every_kind_of_workload() {
             let reference = json!([{ "kind": kind, "name": "owner", "uid": "owner", "controller": true }]);
             case.failing.metadata.owner_references = serde_json::from_value(reference).unwrap();
             let mut document: Value = owner.to_value();
-            let report = Report::of(&state([owner, case.failing.clone().into()]), None, case.standard);
+            let report = Report::of(
+                &state([owner, case.failing.clone().into()]),
+                None,
+                case.standard.into(),
+            );
             let patch: json_patch::Patch = serde_json::from_value(json!(report.findings[0].patch)).unwrap();
             json_patch::patch(&mut document, &patch).unwrap();
             assert_eq!(

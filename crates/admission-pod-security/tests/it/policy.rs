@@ -53,7 +53,7 @@ fn mistyped_labels_are_named() {
     expect![[r#"
         metadata.labels[pod-security.kubernetes.io/enforce-version]: `1.30` is not a version: write latest, or one such as v1.30; latest applies
         metadata.labels[pod-security.kubernetes.io/enforced]: has no effect: the modes are enforce, warn and audit
-        metadata.labels[skep.io/harden]: `yes` has no effect: write "true" or "false""#]].assert_eq(&ineffective_labels(&state([]), &mistyped.build()).join("\n"));
+        metadata.labels[skep.io/harden]: `yes` has no effect: write "true", "strict" or "false""#]].assert_eq(&ineffective_labels(&state([]), &mistyped.build()).join("\n"));
 }
 
 #[test]

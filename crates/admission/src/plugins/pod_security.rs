@@ -1,6 +1,6 @@
 //! Applies the Pod Security Standards to new pods, and warns the authors of workloads and namespaces.
 
-use skep_admission_pod_security::{Policy, Standard, harden, ineffective_labels};
+use skep_admission_pod_security::{Policy, Standard, harden, harden_strictly, ineffective_labels};
 use skep_api::{FieldError, Namespace, Pod, PodSecurityConfiguration, Reason};
 use skep_state::State;
 
@@ -88,4 +88,11 @@ fn existing_pods(state: &State, namespace: &Namespace, standard: Standard) -> Op
 /// Refuses a pod that violates its namespace's standard, unless its author is exempt.
 pub(crate) fn enforce(review: &mut Review<'_>, pod: &mut Pod) {
     review.errors.extend(admit(review.state, pod, review.user));
+}
+
+/// Follows the other defaults of resources, which take precedence, and precedes the QoS class.
+pub(crate) fn add_strict_defaults(review: &mut Review<'_>, pod: &mut Pod) {
+    if Policy::of(review.state, &pod.metadata.namespace, review.user).is_strict {
+        harden_strictly(&mut pod.spec);
+    }
 }

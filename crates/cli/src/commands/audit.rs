@@ -20,7 +20,7 @@ Examples:
 
 Workloads are listed worst first, each with the patch that makes it pass. Nothing is changed.")]
 pub(crate) struct AuditArgs {
-    /// `baseline` or `restricted`, optionally with a version: restricted:v1.30
+    /// `baseline`, `restricted`, or `strict`, which adds a read-only root and limits; optionally with a version: restricted:v1.30
     #[arg(long, default_value = "restricted")]
     level: String,
     /// End with code 1 if a pod fails

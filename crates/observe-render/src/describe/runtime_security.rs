@@ -43,7 +43,15 @@ pub(super) fn pod_security(page: &mut Page, configuration: &PodSecurityConfigura
     page.field(0, "Enforce", policy.enforce.to_string());
     page.field(0, "Warn", policy.warn.to_string());
     page.field(0, "Audit", policy.audit.to_string());
-    page.field(0, "Harden", policy.harden.to_string());
+    page.field(
+        0,
+        "Harden",
+        if policy.is_strict {
+            "strict".to_owned()
+        } else {
+            policy.harden.to_string()
+        },
+    );
     page.list(0, "Exempt Namespaces", &spec.exemptions.namespaces);
     page.list(0, "Exempt Users", &spec.exemptions.usernames);
 }

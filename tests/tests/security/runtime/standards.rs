@@ -195,3 +195,30 @@ fn a_profile_is_honoured_or_the_pod_reports_why_not() {
         "seLinuxOptions.type",
     );
 }
+
+#[test]
+fn the_patch_of_a_strict_audit_and_the_label_each_give_a_read_only_root_and_limits() {
+    let cluster = &start();
+    let create = |name: &str| {
+        run(cluster, &format!("create deployment {name} --image={SLEEPER}"));
+        run(
+            cluster,
+            &format!("rollout status deployment/{name} --timeout=120s"),
+        );
+    };
+    create("patched");
+    let report: serde_json::Value =
+        serde_json::from_str(&run(cluster, "audit --level strict -o json")).unwrap();
+    let patch = report["findings"][0]["patch"].to_string();
+    cluster.ok(&["patch", "deployment/patched", "--type=json", "-p", &patch]);
+    run(cluster, "rollout status deployment/patched --timeout=120s");
+    run(cluster, "label namespace default skep.io/harden=strict");
+    create("labelled");
+    shows(cluster, "audit --level strict", "fail strict:latest: 0 of 2");
+    for workload in ["deployment/patched", "deployment/labelled"] {
+        let script = "echo >/tmp/a && echo written; cat /sys/fs/cgroup/memory.max /sys/fs/cgroup/memory/memory.limit_in_bytes; echo >/a";
+        let seen = cluster.skep(&["exec", workload, "--", "sh", "-c", script]);
+        assert_eq!(seen.stdout, "written\n536870912\n");
+        assert!(seen.stderr.contains("Read-only file system"), "{}", seen.stderr);
+    }
+}
