@@ -1,5 +1,6 @@
 //! NetworkPolicies and EgressPolicies on a real engine and kernel: what they refuse, from when on, and how that is seen.
 
+mod cluster_wide;
 mod dns;
 mod grpc;
 #[cfg(test)]
