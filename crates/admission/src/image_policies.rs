@@ -9,10 +9,22 @@ use skep_state::State;
 pub fn enforced_on<'a>(state: &'a State, pod: &Pod) -> Option<&'a ImagePolicy> {
     policies_of(state, &pod.metadata.namespace)
         .into_iter()
+        .find(|policy| is_enforced_on(policy, pod))
+}
+
+/// An enforced policy that accepts only Notation's signatures for one of the pod's images.
+pub(crate) fn requiring_notation<'a>(state: &'a State, pod: &Pod) -> Option<&'a ImagePolicy> {
+    policies_of(state, &pod.metadata.namespace)
+        .into_iter()
         .find(|policy| {
-            let mut containers = pod.spec.containers_with_ephemeral();
-            policy.spec.is_enforced() && containers.any(|container| policy.spec.applies_to(&container.image))
+            let rule = policy.spec.signatures.as_ref();
+            rule.is_some_and(|rule| rule.public_keys.is_empty()) && is_enforced_on(policy, pod)
         })
+}
+
+fn is_enforced_on(policy: &ImagePolicy, pod: &Pod) -> bool {
+    let mut containers = pod.spec.containers_with_ephemeral();
+    policy.spec.is_enforced() && containers.any(|container| policy.spec.applies_to(&container.image))
 }
 
 /// The policies whose selector matches the namespace.

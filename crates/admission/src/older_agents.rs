@@ -1,8 +1,8 @@
 //! Agents of an earlier release ignore fields that they do not know. They must not start pods that depend on such fields.
 
 use skep_api::{
-    Kind, Node, Object, ObjectKey, Pod, PodSpec, Quantity, Struct, convert, custom::CLUSTER_POLICIES_SINCE,
-    format,
+    Kind, Node, NotationTrust, Object, ObjectKey, Pod, PodSpec, Quantity, Struct, convert,
+    custom::CLUSTER_POLICIES_SINCE, format,
 };
 use skep_net_plan::policy::ClusterPolicy;
 use skep_state::State;
@@ -65,6 +65,14 @@ pub fn unsupported_field(state: &State, pod: &Pod) -> Option<String> {
         && let Some(policy) = state.objects(ClusterPolicy::kind(), None).next()
     {
         return Some(format!("ClusterNetworkPolicy {}", policy.meta().name));
+    }
+    if format < NotationTrust::SINCE
+        && let Some(policy) = image_policies::requiring_notation(state, pod)
+    {
+        return Some(format!(
+            "spec.signatures.notation of ImagePolicy {}",
+            policy.metadata.name
+        ));
     }
     let mut pod = pod.clone();
     // Servers evaluate them.

@@ -4,7 +4,7 @@ use skep_api::{ImagePolicy, ImagePolicySpec, PublicKey, ScanReport, SignatureRul
 use skep_image_registry::{Digest, Error, Reference, Source, fetch_manifest};
 use tokio::time::{Instant, timeout_at};
 
-use crate::{Signature, VerifyError, rules, verify};
+use crate::{Signature, Signers, VerifyError, rules, verify};
 
 /// The facts about images that are available without a registry.
 pub trait Evidence: Sync {
@@ -35,8 +35,10 @@ pub struct Checker<'a> {
     pub policies: &'a [&'a ImagePolicy],
     /// Consulted before any lookup of signatures.
     pub evidence: &'a dyn Evidence,
-    /// The time at which the age of scan reports is taken.
+    /// The time at which the age of scan reports and the expiry of signatures are taken.
     pub at: Time,
+    /// The present time; later than `at` for a pod that exists already.
+    pub now: Time,
 }
 
 /// The result of a check.
@@ -148,12 +150,23 @@ impl Checker<'_> {
             .iter()
             .filter_map(|pem| pem.parse().ok())
             .collect();
+        let signers = Signers {
+            keys: &keys,
+            notation: rule.notation.as_ref(),
+            at: self.at,
+            now: self.now,
+        };
         let mut known = self.evidence.signatures(digest).into_iter();
-        if let Some(signature) = known.find(|signature| signature.proves(digest, &keys)) {
+        if let Some(signature) = known.find(|signature| signature.proves(digest, &signers)) {
             return Ok(signature);
         }
-        let lookup = lookup.ok_or("was not admitted with a signature by an accepted key")?;
-        timeout_at(lookup.deadline, verify(lookup.source, image, &digest, &keys))
+        let lookup = lookup.ok_or(match rule.notation {
+            Some(_) => {
+                "was not admitted with a signature by an accepted signer, or that signature has expired"
+            }
+            None => "was not admitted with a signature by an accepted key",
+        })?;
+        timeout_at(lookup.deadline, verify(lookup.source, image, &digest, &signers))
             .await
             .unwrap_or_else(|_| Err(VerifyError::Unreadable(timed_out(image))))
             .map_err(|error| error.to_string())

@@ -62,6 +62,7 @@ fn violation(reports: &ScanReports<'_>, policy: &ImagePolicy, pod: &Pod, now: Ti
         policies: &[policy],
         evidence: &PodEvidence { pod, reports },
         at: now,
+        now,
     };
     pod.spec.all_containers().find_map(|container| {
         checker

@@ -1,11 +1,13 @@
-//! [`Signature`]: a cosign signature, independent of the form in which a registry stores it.
+//! [`Signature`]: a signature of cosign or Notation, independent of the form in which a registry stores it.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use ring::signature::{ECDSA_P256_SHA256_ASN1, RSA_PKCS1_2048_8192_SHA256, UnparsedPublicKey};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use skep_api::PublicKey;
+use skep_api::{NotationTrust, PublicKey, Time};
 use skep_image_registry::{Digest, digest_of};
+
+use crate::notation;
 
 /// The largest signed payload: every pod carries a copy. Those of cosign have about 250 bytes.
 pub(crate) const PAYLOAD_BYTES_MAX: usize = 16 << 10;
@@ -22,6 +24,22 @@ pub struct Signature {
     payload: String,
     /// In base64.
     signature: String,
+    /// An envelope of Notation in base64. The other fields are empty then, but present: earlier releases require them.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    notation: String,
+}
+
+/// Whose signatures are accepted, and when.
+#[derive(Clone, Copy)]
+pub struct Signers<'a> {
+    /// For cosign.
+    pub keys: &'a [PublicKey],
+    /// For Notation.
+    pub notation: Option<&'a NotationTrust>,
+    /// The time at which a signature and its certificates must not have expired.
+    pub at: Time,
+    /// The time by which the certificates must have become valid.
+    pub now: Time,
 }
 
 /// True if `signature` is the key's signature over `message`, as `cosign sign-blob` makes it.
@@ -38,6 +56,14 @@ impl Signature {
         Self {
             payload: String::from_utf8_lossy(payload).into_owned(),
             signature: signature.to_owned(),
+            notation: String::new(),
+        }
+    }
+
+    pub(crate) fn of_envelope(envelope: &[u8]) -> Self {
+        Self {
+            notation: STANDARD.encode(envelope),
+            ..Self::new(&[], "")
         }
     }
 
@@ -46,9 +72,14 @@ impl Signature {
         Self::new(&[header.as_bytes(), statement].concat(), signature)
     }
 
-    /// True if one of the keys has signed the image with this digest.
-    pub fn proves(&self, digest: Digest, keys: &[PublicKey]) -> bool {
-        self.is_by(keys) && self.is_about(digest)
+    /// True if one of the signers has signed the image with this digest.
+    pub fn proves(&self, digest: Digest, signers: &Signers<'_>) -> bool {
+        if self.notation.is_empty() {
+            return self.is_by(signers.keys) && self.is_about(digest);
+        }
+        STANDARD
+            .decode(&self.notation)
+            .is_ok_and(|envelope| notation::verify(&envelope, digest, signers).is_ok())
     }
 
     pub(crate) fn is_by(&self, keys: &[PublicKey]) -> bool {

@@ -110,6 +110,9 @@ impl<'a> Fetcher<'a> {
                     source.keys
                 ])
             }
+            (Request::Tree, None) if source.notation.is_some() => {
+                json!(["oci", source.oci, source.keys, source.notation])
+            }
             (Request::Tree, None) => json!(["oci", source.oci, source.keys]),
             (Request::Git { url, reference }, _) => json!(["base", url, reference]),
             (Request::File(url), _) => json!(["file", url]),

@@ -1,11 +1,13 @@
 //! Artifacts in a registry with a gzipped tar file, as `helm push` and `flux push artifact` write them.
 
-use std::{fs, io::Write, path::Path};
+use std::{fs, io::Write, path::Path, time::UNIX_EPOCH};
 
 use anyhow::{Context as _, ensure};
 use flate2::read::GzDecoder;
 use futures::TryStreamExt;
+use skep_api::Time;
 use skep_deploy_pull_plan::PullSpec;
+use skep_image_policy::Signers;
 use skep_image_registry::{Descriptor, Manifest, Reference, Source, fetch_manifest, verified};
 
 use super::{
@@ -33,8 +35,16 @@ pub(super) async fn unpack(
     let remote = login.registry();
     let image = spec.source.oci.parse::<Reference>()?.at(digest);
     let keys = super::public_keys(spec)?;
-    if !keys.is_empty() {
-        let signature = skep_image_policy::verify(&remote, &image, &digest, &keys).await;
+    let notation = spec.source.notation.as_ref();
+    if !keys.is_empty() || notation.is_some() {
+        let now = Time::from_secs(UNIX_EPOCH.elapsed()?.as_secs().try_into()?);
+        let signers = Signers {
+            keys: &keys,
+            notation,
+            at: now,
+            now,
+        };
+        let signature = skep_image_policy::verify(&remote, &image, &digest, &signers).await;
         signature.map_err(|error| anyhow::anyhow!("the artifact {error}"))?;
     }
     let manifest = fetch_manifest(&remote, &image).await?;

@@ -42,6 +42,7 @@ async fn check(specs: &[Value], image: &str, report: &Value) -> PolicyDecision {
         policies: &Vec::from_iter(&policies),
         evidence: &Scanned(from_value(json!({"spec": report})).unwrap()),
         at: Time::from_secs(86_400),
+        now: Time::from_secs(86_400),
     };
     checker
         .check(

@@ -25,6 +25,9 @@ pub(super) fn policy(page: &mut Page, state: &State, policy: &ImagePolicy, now: 
     page.field(0, "Pin Digests", spec.needs_digest().to_string());
     if let Some(rule) = &spec.signatures {
         page.field(0, "Public Keys", rule.public_keys.len().to_string());
+        if let Some(trust) = &rule.notation {
+            page.list(0, "Notation Identities", &trust.trusted_identities);
+        }
     }
     if let Some(rule) = &spec.scan {
         scan_rule(page, rule);

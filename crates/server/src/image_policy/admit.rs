@@ -81,6 +81,7 @@ async fn admit_images(
             meta: new.meta(),
         },
         at: now(),
+        now: now(),
     };
     let unchanged = live.filter(|live| !makes_new_pods(live, new));
     // Boxed, or the future of every write would have its size.

@@ -38,8 +38,9 @@ pub(super) async fn check(job: &Job, container: &Container) -> Result<PolicyDeci
     let checker = Checker {
         policies: &policies,
         evidence: &assigned,
-        // A report that ages on a disconnected node must not prevent restarts.
+        // A report or a signature that ages on a disconnected node must not prevent restarts.
         at: assigned.pod.creation_timestamp.unwrap_or_else(clock::now),
+        now: clock::now(),
     };
     let source = FirstOf::users(pull_credentials(&secrets(job), image), |user| {
         registry::source(&job.executor.exchange, user)

@@ -26,7 +26,10 @@ use super::{
     rendering::RenderingArgs,
     replacement::{self, clear_unstated, lost_fields},
 };
-use crate::{args::write::DryRunArgs, output};
+use crate::{
+    args::{notation::NotationArgs, write::DryRunArgs},
+    output,
+};
 
 #[derive(Args, Debug)]
 #[command(group = ArgGroup::new("source"))]
@@ -84,6 +87,8 @@ pub(super) struct AddArgs {
     /// A public key, of which one must have signed; can be repeated
     #[arg(long = "key", value_name = "FILE")]
     keys: Vec<PathBuf>,
+    #[command(flatten)]
+    notation: NotationArgs,
     /// A Secret with username and password, or identity and known_hosts; with ca.crt; with the token webhook
     #[arg(long, value_name = "NAME")]
     secret: Option<String>,
@@ -329,6 +334,7 @@ impl AddArgs {
                 .iter()
                 .map(|file| read_text(file))
                 .collect::<anyhow::Result<_>>()?,
+            notation: self.notation.trust()?,
             secret_name: text(&self.secret),
             values_secret_name: text(&self.values_secret),
             values_files: self.values_file.clone(),

@@ -1,4 +1,4 @@
-//! `skep image verify`: checks an image against the cluster's image policies, or against public keys alone.
+//! `skep image verify`: checks an image against the cluster's image policies, or against signers alone.
 
 use std::{
     path::{Path, PathBuf},
@@ -9,12 +9,12 @@ use std::{
 use anyhow::{anyhow, ensure};
 use skep_api::{ImagePolicy, Kind, Namespace, PublicKey, ScanReport};
 use skep_client::{Context, ResourceId, live, reads, text::read_text};
-use skep_image_policy::{Checker, Evidence, Lookup, Signature};
+use skep_image_policy::{Checker, Evidence, Lookup, Signature, Signers};
 use skep_image_registry::{Auth, Digest, Reference, Remote, Source, fetch_manifest};
 use skep_image_transfer::Cluster;
 use tokio::time::Instant;
 
-use crate::output;
+use crate::{args::notation::NotationArgs, output};
 
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -32,13 +32,16 @@ pub(super) struct Args {
     /// Check only for a signature by this public key; repeat to accept one of several
     #[arg(long, value_name = "FILE")]
     key: Vec<PathBuf>,
+    #[command(flatten)]
+    notation: NotationArgs,
 }
 
 /// The scan report of the one image that is checked.
 struct Report(Option<(Digest, ScanReport)>);
 
 pub(super) async fn run(args: Args, ctx: &Context) -> anyhow::Result<ExitCode> {
-    if args.key.is_empty() {
+    let trust = args.notation.trust()?;
+    if args.key.is_empty() && trust.is_none() {
         return check_policies(&args.image, ctx).await;
     }
     let keys: Vec<PublicKey> = args
@@ -49,7 +52,14 @@ pub(super) async fn run(args: Args, ctx: &Context) -> anyhow::Result<ExitCode> {
     let source = Remote::new(Auth::Machine);
     let digest = fetch_manifest(&source, &args.image).await?.digest;
     let name = args.image.with_digest(digest).familiar();
-    skep_image_policy::verify(&source, &args.image, &digest, &keys)
+    let now = jiff::Timestamp::now().into();
+    let signers = Signers {
+        keys: &keys,
+        notation: trust.as_ref(),
+        at: now,
+        now,
+    };
+    skep_image_policy::verify(&source, &args.image, &digest, &signers)
         .await
         .map_err(|error| anyhow!("{name} {error}"))?;
     output::write(&format!("{name} has a valid signature\n"))?;
@@ -78,6 +88,7 @@ async fn check_policies(image: &Reference, ctx: &Context) -> anyhow::Result<Exit
     let policies = policies_for(&name, ctx).await?;
     let source = source_of(image, ctx).await?;
     let needs_report = policies.iter().any(|policy| policy.spec.scan.is_some());
+    let now = jiff::Timestamp::now().into();
     let checker = Checker {
         policies: &Vec::from_iter(&policies),
         evidence: &if needs_report {
@@ -85,7 +96,8 @@ async fn check_policies(image: &Reference, ctx: &Context) -> anyhow::Result<Exit
         } else {
             Report(None)
         },
-        at: jiff::Timestamp::now().into(),
+        at: now,
+        now,
     };
     let lookup = Lookup {
         source: source.as_ref(),

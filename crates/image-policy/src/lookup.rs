@@ -1,14 +1,17 @@
-//! Finds an image's signatures in both forms that cosign stores: layers at the tag `sha256-HEX.sig`, and Sigstore bundles
-//! among the image's referrers. No transparency log is consulted: the key is the root of trust.
+//! Finds an image's signatures: cosign's layers at the tag `sha256-HEX.sig`, and Sigstore bundles and Notation's envelopes among
+//! the image's referrers. No transparency log is consulted: the key or the CA is the root of trust.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use serde_json::Value;
-use skep_api::PublicKey;
 use skep_image_registry::{
-    Descriptor, Digest, Error, Reference, Source, attachment, fetch_manifest, read_blob,
+    Descriptor, Digest, Error, Manifest, Reference, Source, attachment, fetch_manifest, read_blob,
 };
 
-use crate::{Signature, signature::PAYLOAD_BYTES_MAX};
+use crate::{
+    NotationError, Signature, Signers,
+    notation::{self, ENVELOPE_BYTES_MAX, ENVELOPE_TYPES},
+    signature::PAYLOAD_BYTES_MAX,
+};
 
 const SIGNATURE_ANNOTATION: &str = "dev.cosignproject.cosign/signature";
 const BUNDLE_TYPE_PREFIX: &str = "application/vnd.dev.sigstore.bundle";
@@ -22,9 +25,12 @@ const ENVELOPE_SIGNATURES_MAX: usize = 4;
 /// Why an image does not count as signed. The message continues a sentence that begins with the image.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum VerifyError {
-    /// Neither form is present.
-    #[error("has no signature: sign it with `cosign sign --key`")]
-    Unsigned,
+    /// No form is present. Has the command that signs.
+    #[error("has no signature: sign it with `{0}`")]
+    Unsigned(&'static str),
+    /// The best of its Notation signatures does not count.
+    #[error("has a Notation signature that {0}")]
+    Notation(NotationError),
     /// Signed by other keys, or altered after signing.
     #[error("has no valid signature by an accepted key ({0} checked)")]
     OtherKeys(usize),
@@ -38,19 +44,20 @@ pub enum VerifyError {
     Unreadable(Error),
 }
 
-/// Returns a signature of `digest`, in the repository of `image`, by one of the keys. Foreign and damaged signatures
+/// Returns a signature of `digest`, in the repository of `image`, by one of the signers. Foreign and damaged signatures
 /// beside it do no harm.
 pub async fn verify(
     source: &dyn Source,
     image: &Reference,
     digest: &Digest,
-    keys: &[PublicKey],
+    signers: &Signers<'_>,
 ) -> Result<Signature, VerifyError> {
     let mut search = Search {
         source,
         image,
         digest: *digest,
-        keys,
+        signers,
+        notation_error: None,
         rejected: 0,
         has_other_subject: false,
         error: None,
@@ -65,7 +72,8 @@ struct Search<'a> {
     source: &'a dyn Source,
     image: &'a Reference,
     digest: Digest,
-    keys: &'a [PublicKey],
+    signers: &'a Signers<'a>,
+    notation_error: Option<NotationError>,
     rejected: usize,
     has_other_subject: bool,
     error: Option<Error>,
@@ -92,7 +100,14 @@ impl Search<'_> {
     async fn in_referrers(&mut self) -> Option<Signature> {
         let referrers = self.keep(self.source.referrers(self.image, self.digest).await)?;
         for referrer in referrers.iter().take(CANDIDATES_MAX) {
-            let read = self.read_bundle(referrer).await;
+            let name = self.image.at(referrer.digest);
+            let Some(manifest) = self.keep(fetch_manifest(self.source, &name).await) else {
+                continue;
+            };
+            if let Some(valid) = self.in_envelope(&name, &manifest).await {
+                return Some(valid);
+            }
+            let read = self.read_bundle(&name, &manifest).await;
             let mut signatures = self.keep(read).into_iter().flatten();
             if let Some(valid) = signatures.find_map(|signature| self.accept(signature)) {
                 return Some(valid);
@@ -101,13 +116,24 @@ impl Search<'_> {
         None
     }
 
-    async fn read_bundle(&self, referrer: &Descriptor) -> Result<Vec<Signature>, Error> {
-        let name = self.image.at(referrer.digest);
-        let manifest = fetch_manifest(self.source, &name).await?;
+    async fn in_envelope(&mut self, name: &Reference, manifest: &Manifest) -> Option<Signature> {
+        let layer = manifest
+            .layers
+            .iter()
+            .find(|layer| ENVELOPE_TYPES.contains(&layer.media_type.as_str()))?;
+        let envelope = self.keep(read_blob(self.source, name, layer, ENVELOPE_BYTES_MAX).await)?;
+        let Err(error) = notation::verify(&envelope, self.digest, self.signers) else {
+            return Some(Signature::of_envelope(&envelope));
+        };
+        self.notation_error = self.notation_error.take().max(Some(error));
+        None
+    }
+
+    async fn read_bundle(&self, name: &Reference, manifest: &Manifest) -> Result<Vec<Signature>, Error> {
         let Some(layer) = manifest.layers.iter().find(|layer| is_small_bundle(layer)) else {
             return Ok(Vec::new());
         };
-        let bytes = read_blob(self.source, &name, layer, BUNDLE_BYTES_MAX).await?;
+        let bytes = read_blob(self.source, name, layer, BUNDLE_BYTES_MAX).await?;
         let bundle: Value = serde_json::from_slice(&bytes).unwrap_or_default();
         let Some(signature) = bundle["messageSignature"]["signature"].as_str() else {
             return Ok(envelope_signatures(&bundle["dsseEnvelope"]).unwrap_or_default());
@@ -117,11 +143,11 @@ impl Search<'_> {
     }
 
     fn accept(&mut self, signature: Signature) -> Option<Signature> {
-        if signature.proves(self.digest, self.keys) {
+        if signature.proves(self.digest, self.signers) {
             return Some(signature);
         }
         self.rejected += 1;
-        self.has_other_subject |= signature.is_by(self.keys);
+        self.has_other_subject |= signature.is_by(self.signers.keys);
         None
     }
 
@@ -134,11 +160,17 @@ impl Search<'_> {
     }
 
     fn failure(self) -> VerifyError {
-        match self.error {
-            Some(error) => VerifyError::Unreadable(error),
-            None if self.has_other_subject => VerifyError::OtherSubject,
-            None if self.rejected > 0 => VerifyError::OtherKeys(self.rejected),
-            None => VerifyError::Unsigned,
+        if let Some(error) = self.error {
+            return VerifyError::Unreadable(error);
+        }
+        match self.notation_error {
+            Some(error) if self.signers.notation.is_some() || self.rejected == 0 => {
+                VerifyError::Notation(error)
+            }
+            _ if self.has_other_subject => VerifyError::OtherSubject,
+            _ if self.rejected > 0 => VerifyError::OtherKeys(self.rejected),
+            _ if self.signers.keys.is_empty() => VerifyError::Unsigned("notation sign"),
+            _ => VerifyError::Unsigned("cosign sign --key"),
         }
     }
 }
