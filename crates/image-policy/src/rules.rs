@@ -38,8 +38,7 @@ fn is_image_id(image: &str) -> bool {
 }
 
 pub(crate) fn check_scan(rule: &ScanRule, report: Option<&ScanReportSpec>, at: Time) -> Result<(), String> {
-    let report =
-        report.ok_or("has no scan report: upload Trivy's or Grype's with `skep image report FILE`")?;
+    let report = report.ok_or("has no scan report: upload a scanner's with `skep image report FILE`")?;
     check_findings(rule, report)?;
     let age = report
         .scanned_at
@@ -78,7 +77,13 @@ fn check_findings(rule: &ScanRule, report: &ScanReportSpec) -> Result<(), String
 fn blocks(rule: &ScanRule, one: &Vulnerability) -> bool {
     one.severity > rule.max_severity
         && !(rule.ignore_unfixed && one.fixed_version.is_empty())
-        && !rule.ignore.contains(&one.id)
+        && !is_ignored(rule, one)
+}
+
+/// To tolerate one CVE must not hide the others of its advisory.
+fn is_ignored(rule: &ScanRule, one: &Vulnerability) -> bool {
+    let is_listed = |id: &String| rule.ignore.contains(id);
+    is_listed(&one.id) || (!one.aliases.is_empty() && one.aliases.iter().all(is_listed))
 }
 
 pub(crate) fn finding(one: &Vulnerability) -> String {
@@ -86,5 +91,9 @@ pub(crate) fn finding(one: &Vulnerability) -> String {
         "" => "no fix".to_owned(),
         version => format!("fixed in {version}"),
     };
-    format!("{} ({}, {}, {fix})", one.id, one.severity, one.package)
+    let id = match one.aliases.as_slice() {
+        [only] => only,
+        _ => &one.id,
+    };
+    format!("{id} ({}, {}, {fix})", one.severity, one.package)
 }

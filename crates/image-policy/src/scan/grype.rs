@@ -4,7 +4,7 @@ use serde::Deserialize;
 use serde_json::Value;
 use skep_api::{ScanReportSpec, Vulnerability};
 
-use super::{ParseScanError, Scan, digests, vulnerability};
+use super::{ParseScanError, Scan, cve_numbers, digests, package, vulnerability};
 
 #[derive(Deserialize)]
 struct Report {
@@ -26,6 +26,8 @@ struct Target {
 #[derive(Deserialize)]
 struct Match {
     vulnerability: Advisory,
+    #[serde(rename = "relatedVulnerabilities")]
+    related: Option<Vec<Advisory>>,
     artifact: Package,
 }
 
@@ -40,6 +42,8 @@ struct Advisory {
 #[derive(Deserialize)]
 struct Package {
     name: String,
+    #[serde(default)]
+    version: String,
 }
 
 pub(super) fn parse(text: &str) -> Result<Scan, ParseScanError> {
@@ -60,6 +64,11 @@ pub(super) fn parse(text: &str) -> Result<Scan, ParseScanError> {
                     .map_err(|_| ParseScanError::NoTime("descriptor.timestamp"))?,
             ),
             vulnerabilities: report.matches.iter().map(finding).collect::<Result<_, _>>()?,
+            packages: report
+                .matches
+                .iter()
+                .map(|one| package("", &one.artifact.name, &one.artifact.version))
+                .collect(),
             ..ScanReportSpec::default()
         },
     })
@@ -67,10 +76,9 @@ pub(super) fn parse(text: &str) -> Result<Scan, ParseScanError> {
 
 fn finding(one: &Match) -> Result<Vulnerability, ParseScanError> {
     let Advisory { id, severity, fix } = &one.vulnerability;
-    vulnerability(
-        id,
-        severity,
-        &one.artifact.name,
-        fix["versions"][0].as_str().unwrap_or_default(),
-    )
+    let fix = fix["versions"][0].as_str().unwrap_or_default();
+    Ok(Vulnerability {
+        aliases: cve_numbers(id, one.related.iter().flatten().map(|related| &related.id)),
+        ..vulnerability(id, severity, &one.artifact.name, fix)?
+    })
 }

@@ -3,7 +3,7 @@
 use serde::Deserialize;
 use skep_api::ScanReportSpec;
 
-use super::{ParseScanError, Scan, digests, vulnerability};
+use super::{ParseScanError, Scan, digests, package, vulnerability};
 
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "PascalCase")]
@@ -27,6 +27,17 @@ struct Metadata {
 #[serde(rename_all = "PascalCase")]
 struct Target {
     vulnerabilities: Option<Vec<Finding>>,
+    /// With `--list-all-pkgs`.
+    packages: Option<Vec<Package>>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+struct Package {
+    name: String,
+    src_name: String,
+    version: String,
+    release: String,
 }
 
 #[derive(Default, Deserialize)]
@@ -36,6 +47,7 @@ struct Finding {
     id: String,
     severity: String,
     pkg_name: String,
+    installed_version: String,
     fixed_version: String,
 }
 
@@ -44,9 +56,10 @@ pub(super) fn parse(text: &str) -> Result<Scan, ParseScanError> {
     if report.artifact_type != "container_image" {
         return Err(ParseScanError::NoImageScan);
     }
-    let targets = report.results.into_iter().flatten();
+    let targets = report.results.unwrap_or_default();
     let findings = targets
-        .flat_map(|target| target.vulnerabilities.unwrap_or_default())
+        .iter()
+        .flat_map(|target| target.vulnerabilities.iter().flatten())
         .map(|one| vulnerability(&one.id, &one.severity, &one.pkg_name, &one.fixed_version));
     Ok(Scan {
         digests: digests(report.metadata.repo_digests),
@@ -61,7 +74,23 @@ pub(super) fn parse(text: &str) -> Result<Scan, ParseScanError> {
                     .map_err(|_| ParseScanError::NoTime("CreatedAt"))?,
             ),
             vulnerabilities: findings.collect::<Result<_, _>>()?,
+            packages: targets.iter().flat_map(packages).collect(),
+            all_packages: targets.iter().any(|target| target.packages.is_some()),
             ..ScanReportSpec::default()
         },
     })
+}
+
+fn packages(target: &Target) -> Vec<String> {
+    let Some(all) = &target.packages else {
+        let findings = target.vulnerabilities.iter().flatten();
+        return findings
+            .map(|one| package("", &one.pkg_name, &one.installed_version))
+            .collect();
+    };
+    let entry = |one: &Package| {
+        let version = format!("{}-{}", one.version, one.release);
+        package(&one.src_name, &one.name, version.trim_end_matches('-'))
+    };
+    all.iter().map(entry).collect()
 }

@@ -1,6 +1,7 @@
 //! `skep image`: the cluster's own registry.
 
 mod catalog;
+mod find;
 mod prefetch;
 mod push;
 mod report;
@@ -53,6 +54,8 @@ enum Action {
     Verify(verify::Args),
     /// Store a vulnerability scanner's report for image policies
     Report(report::Args),
+    /// Find the running images that have a vulnerability or a package
+    Find(find::Args),
 }
 
 /// Runs the subcommand.
@@ -72,6 +75,7 @@ pub(crate) async fn run(args: ImageArgs, ctx: &Context) -> anyhow::Result<ExitCo
         Action::Prefetch(args) => args.run(ctx, &cluster().await?).await?,
         Action::Settings(args) => args.run(&cluster().await?).await?,
         Action::Verify(args) => return verify::run(args, ctx).await,
+        Action::Find(args) => return find::run(args, ctx).await,
         Action::Report(args) => return report::run(args, ctx).await,
     }
     Ok(ExitCode::SUCCESS)

@@ -1,4 +1,4 @@
-//! `skep image report`: uploads the output of Trivy or Grype as a ScanReport.
+//! `skep image report`: uploads the output of a scanner as a ScanReport.
 
 use std::{
     collections::BTreeSet,
@@ -9,10 +9,11 @@ use std::{
 };
 
 use anyhow::{Context as _, anyhow, bail, ensure};
-use skep_api::{Kind, Resource as _, ScanReport, VulnerabilitySeverity, yaml};
+use skep_api::{Kind, Resource as _, ScanReport, ScanReportSpec, Time, VulnerabilitySeverity, yaml};
 use skep_client::{Context, ResourceId, live, reads, writes};
 use skep_image_policy::scan::Scan;
 use skep_image_registry::{Digest, Manifest, Reference, fetch_manifest};
+use skep_proto::InfoRequest;
 
 use super::verify::source_of;
 use crate::{
@@ -28,14 +29,18 @@ const PLATFORMS_MAX: usize = 64;
 #[command(after_help = "\
 Examples:
   trivy image --format json registry.internal/shop/web:1.4 | skep image report -
+  snyk container test --json registry.internal/shop/web@sha256:… | skep image report -
   skep image report grype.json --image shop/web:1.4      for a scan from before the push
   skep image report trivy.json --print > report.yaml     for Git or a bundle")]
 pub(super) struct Args {
-    /// The JSON of Trivy or Grype; - for standard input
+    /// The JSON of Trivy, Grype, Clair or Snyk; - for standard input
     file: PathBuf,
     /// The name under which the scanned image was pushed
     #[arg(long)]
     image: Option<Reference>,
+    /// The time of a scan by Clair or Snyk, such as 2026-01-31T08:00:00Z; by default that of the file
+    #[arg(long, value_name = "TIME")]
+    scanned_at: Option<jiff::Timestamp>,
     /// Print the ScanReport as YAML instead of uploading it
     #[arg(long)]
     print: bool,
@@ -43,8 +48,15 @@ pub(super) struct Args {
 
 pub(super) async fn run(args: Args, ctx: &Context) -> anyhow::Result<ExitCode> {
     let mut scan = read(&args.file).with_context(|| args.file.display().to_string())?;
+    scan.spec.scanned_at = Some(scan_time(&scan, &args)?);
+    ensure!(
+        scan.image_id.is_some() || !scan.digests.is_empty(),
+        "the scan does not say which content it is about, and a tag may have moved: scan NAME@DIGEST"
+    );
     if let Some(image) = &args.image {
-        scan.digests = BTreeSet::from([pushed_digest(&scan, image, ctx).await?]);
+        let (digest, scanned) = pushed_digest(&scan, image, ctx).await?;
+        scan.digests = BTreeSet::from([digest]);
+        scan.spec.image_ids = ids(&scanned).map(|id| id.to_string()).collect();
         scan.spec.image = image.familiar();
     }
     ensure!(
@@ -65,6 +77,19 @@ pub(super) async fn run(args: Args, ctx: &Context) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
+fn scan_time(scan: &Scan, args: &Args) -> anyhow::Result<Time> {
+    Ok(match (scan.spec.scanned_at, args.scanned_at) {
+        (Some(_), Some(_)) => bail!(
+            "--scanned-at: a scan by {} has its own time: leave the flag out",
+            scan.spec.scanner
+        ),
+        (Some(own), None) => own,
+        (None, Some(stated)) => stated.into(),
+        (None, None) if args.file == Path::new("-") => jiff::Timestamp::now().into(),
+        (None, None) => jiff::Timestamp::try_from(args.file.metadata()?.modified()?)?.into(),
+    })
+}
+
 fn read(path: &Path) -> anyhow::Result<Scan> {
     let input: Box<dyn Read> = if path == Path::new("-") {
         Box::new(io::stdin())
@@ -82,19 +107,19 @@ fn read(path: &Path) -> anyhow::Result<Scan> {
     Ok(Scan::parse(text.trim_start_matches('\u{feff}'))?)
 }
 
-/// The image's digest, provided that the image or one of its platforms is the scanned one: the tag may have moved since.
-async fn pushed_digest(scan: &Scan, image: &Reference, ctx: &Context) -> anyhow::Result<Digest> {
+/// The image's digest, and the manifest of it that was scanned. There may be none: the tag may have moved since.
+async fn pushed_digest(scan: &Scan, image: &Reference, ctx: &Context) -> anyhow::Result<(Digest, Manifest)> {
     let source = source_of(image, ctx).await?;
     let root = fetch_manifest(source.as_ref(), image).await?;
     if is_scanned(scan, &root) {
-        return Ok(root.digest);
+        return Ok((root.digest, root));
     }
     for entry in root.manifests.iter().take(PLATFORMS_MAX) {
         let platform = skep_image_registry::Error::optional(
             fetch_manifest(source.as_ref(), &image.at(entry.digest)).await,
         )?;
-        if platform.is_some_and(|manifest| is_scanned(scan, &manifest)) {
-            return Ok(root.digest);
+        if let Some(manifest) = platform.filter(|manifest| is_scanned(scan, manifest)) {
+            return Ok((root.digest, manifest));
         }
     }
     bail!(
@@ -104,15 +129,32 @@ async fn pushed_digest(scan: &Scan, image: &Reference, ctx: &Context) -> anyhow:
 }
 
 fn is_scanned(scan: &Scan, manifest: &Manifest) -> bool {
-    let mut ids = manifest
+    ids(manifest).any(|id| scan.image_id == Some(id) || scan.digests.contains(&id))
+}
+
+/// The digests that engines use as the ID of an image.
+fn ids(manifest: &Manifest) -> impl Iterator<Item = Digest> {
+    manifest
         .config
         .iter()
         .map(|config| config.digest)
-        .chain([manifest.digest]);
-    ids.any(|id| scan.image_id == Some(id) || scan.digests.contains(&id))
+        .chain([manifest.digest])
 }
 
-async fn upload(report: ScanReport, ctx: &Context) -> anyhow::Result<()> {
+/// Leaves what a cluster of an earlier format can store, which is all that its policies need.
+fn drop_inventory(spec: &mut ScanReportSpec) {
+    spec.image_ids.clear();
+    spec.packages.clear();
+    spec.all_packages = false;
+    for finding in &mut spec.vulnerabilities {
+        finding.aliases.clear();
+    }
+}
+
+async fn upload(mut report: ScanReport, ctx: &Context) -> anyhow::Result<()> {
+    if ctx.client().await?.info(InfoRequest {}).await?.get_ref().format < ScanReport::INVENTORY_SINCE {
+        drop_inventory(&mut report.spec);
+    }
     let id = ResourceId::new(Kind::ScanReport, "", &report.metadata.name);
     let [critical, high] =
         [VulnerabilitySeverity::Critical, VulnerabilitySeverity::High].map(|severity| report.count(severity));
