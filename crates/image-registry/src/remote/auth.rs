@@ -13,6 +13,8 @@ pub enum Auth {
     Given(Credentials),
     /// By `config.json` in `DOCKER_CONFIG` or `~/.docker`, and the credential helpers that it names.
     Machine,
+    /// Only by a helper that `credHelpers` in that file names for the registry. Stored passwords are not used.
+    Helpers,
 }
 
 impl Auth {
@@ -22,6 +24,7 @@ impl Auth {
             Self::Anonymous => Ok(None),
             Self::Given(credentials) => Ok(Some(credentials.clone())),
             Self::Machine => super::helper::of_machine(image).await,
+            Self::Helpers => super::helper::of_named_helper(image).await,
         }
     }
 }

@@ -99,6 +99,10 @@ impl Remote {
     pub(super) async fn call(&self, call: &Call<'_>) -> Result<Response<ByteStream>> {
         let mut url = self.url(call).await?;
         let mut response = self.attempt(call, &url).await?;
+        // ECR refuses an expired password with 403, and challenges only a request that has none.
+        if response.status() == StatusCode::FORBIDDEN && self.tokens.remove(&call.key()) {
+            response = self.attempt(call, &url).await?;
+        }
         if response.status() == StatusCode::UNAUTHORIZED
             && let Some(challenge) = Challenge::of(response.headers())
         {
@@ -250,6 +254,11 @@ impl Cache {
             entries.pop_first();
         }
         entries.insert(key, value);
+    }
+
+    /// True if there was an entry.
+    fn remove(&self, key: &str) -> bool {
+        self.lock().remove(key).is_some()
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<String, String>> {

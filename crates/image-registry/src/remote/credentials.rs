@@ -116,11 +116,13 @@ impl DockerConfig {
     }
 
     pub(super) fn helper(&self, image: &Reference) -> Option<&str> {
-        let own = self
-            .cred_helpers
-            .iter()
-            .find(|(server, _)| pattern(server) == image.registry());
-        Some(own.map_or(&self.creds_store, |(_, helper)| helper).as_str()).filter(|helper| !helper.is_empty())
+        Some(self.named_helper(image).unwrap_or(&self.creds_store)).filter(|helper| !helper.is_empty())
+    }
+
+    /// The registry's entry in `credHelpers`. An empty one turns `credsStore` off.
+    pub(super) fn named_helper(&self, image: &Reference) -> Option<&str> {
+        let mut entries = self.cred_helpers.iter();
+        entries.find_map(|(server, helper)| (pattern(server) == image.registry()).then_some(helper.as_str()))
     }
 }
 

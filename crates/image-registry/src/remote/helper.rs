@@ -1,6 +1,11 @@
 //! The machine's Docker configuration, and the protocol of `docker-credential-*` programs.
 
-use std::{env, io, path::PathBuf, process::Stdio, time::Duration};
+use std::{
+    env, io,
+    path::{Path, PathBuf},
+    process::Stdio,
+    time::Duration,
+};
 
 use serde_json::Value;
 use tokio::{
@@ -16,6 +21,26 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 const OUTPUT_BYTES_MAX: u64 = 64 << 10;
 
 pub(super) async fn of_machine(image: &Reference) -> Result<Option<Credentials>> {
+    let Some((path, config)) = read_config().await? else {
+        return Ok(None);
+    };
+    match config.helper(image) {
+        Some(helper) => from_helper(helper, &path, image).await,
+        None => Ok(users(&[config], image).into_iter().next()),
+    }
+}
+
+pub(super) async fn of_named_helper(image: &Reference) -> Result<Option<Credentials>> {
+    let Some((path, config)) = read_config().await? else {
+        return Ok(None);
+    };
+    match config.named_helper(image) {
+        None | Some("") => Ok(None),
+        Some(helper) => from_helper(helper, &path, image).await,
+    }
+}
+
+async fn read_config() -> Result<Option<(PathBuf, DockerConfig)>> {
     let directory = env::var_os("DOCKER_CONFIG")
         .map(PathBuf::from)
         .or_else(|| Some(env::home_dir()?.join(".docker")));
@@ -34,9 +59,10 @@ pub(super) async fn of_machine(image: &Reference) -> Result<Option<Credentials>>
             error.line()
         ))
     })?;
-    let Some(helper) = config.helper(image) else {
-        return Ok(users(&[config], image).into_iter().next());
-    };
+    Ok(Some((path, config)))
+}
+
+async fn from_helper(helper: &str, path: &Path, image: &Reference) -> Result<Option<Credentials>> {
     let program = format!("docker-credential-{helper}");
     let answer = timeout(TIMEOUT, run_helper(&program, &Credentials::server(image)))
         .await

@@ -43,8 +43,13 @@ impl<'a> Sources<'a> {
             return Some(FirstOf(vec![Arc::new(cluster)]));
         }
         let users = pull_credentials(&self.pull_secrets, &image);
-        Some(FirstOf::users(users, |user| {
-            Arc::new(Remote::new(user.map_or(Auth::Anonymous, Auth::Given)))
+        let mut logins = Vec::from_iter(users.into_iter().map(Auth::Given));
+        if logins.is_empty() {
+            // Also anonymously, so that a helper that fails does not keep public images out.
+            logins = vec![Auth::Helpers, Auth::Anonymous];
+        }
+        Some(FirstOf::users(logins, |login| {
+            Arc::new(Remote::new(login.unwrap_or_default()))
         }))
     }
 }
