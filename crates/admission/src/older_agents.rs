@@ -1,13 +1,16 @@
 //! Agents of an earlier release ignore fields that they do not know. They must not start pods that depend on such fields.
 
 use skep_api::{
-    Kind, Node, NotationTrust, Object, ObjectKey, Pod, PodSpec, Quantity, Struct, convert,
-    custom::CLUSTER_POLICIES_SINCE, format,
+    IoLimits, Kind, Node, NotationTrust, Object, ObjectKey, PersistentVolumeClaim, Pod, PodSpec, Quantity,
+    Struct, convert, custom::CLUSTER_POLICIES_SINCE, format,
 };
 use skep_net_plan::policy::ClusterPolicy;
 use skep_state::State;
 
-use crate::{image_policies, plugins::mutual_tls};
+use crate::{
+    image_policies,
+    plugins::{claim::class_of, mutual_tls},
+};
 
 /// Node annotation: the newest format of its agent; absent if that is the server's.
 pub const ANNOTATION: &str = skep_api::well_known::AGENT_FORMAT;
@@ -74,6 +77,9 @@ pub fn unsupported_field(state: &State, pod: &Pod) -> Option<String> {
             policy.metadata.name
         ));
     }
+    if format < IoLimits::SINCE && has_io_limits(state, pod) {
+        return Some("a volume with the parameter iops or throughput".to_owned());
+    }
     let mut pod = pod.clone();
     // Servers evaluate them.
     pod.spec.readiness_gates.clear();
@@ -89,6 +95,22 @@ pub fn unsupported_field(state: &State, pod: &Pod) -> Option<String> {
     pod.status = Default::default();
     pod.metadata.managed_fields = Default::default();
     format::requested_beyond(&pod.into(), format).map(|newer| newer.field)
+}
+
+/// The class stands for a volume that is yet to be provisioned.
+fn has_io_limits(state: &State, pod: &Pod) -> bool {
+    let limits = |claim: &PersistentVolumeClaim| match state.volume_of(claim) {
+        Some(volume) => volume
+            .driver()
+            .and_then(|(driver, source)| IoLimits::of(driver, &source.volume_attributes)),
+        None => class_of(state, claim).and_then(|class| IoLimits::of(class.driver()?, &class.parameters)),
+    };
+    let mut claims = pod
+        .spec
+        .volumes
+        .iter()
+        .filter_map(|volume| state.get::<PersistentVolumeClaim>(&pod.claim_of(volume)?));
+    claims.any(|claim| limits(claim).is_some())
 }
 
 /// True if the containers' own limits do not keep them within the pod's.

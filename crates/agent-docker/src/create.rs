@@ -8,10 +8,12 @@ use bollard::{
         ContainerCreateBody, DeviceMapping, DeviceRequest, EndpointIpamConfig, EndpointSettings,
         HealthConfig, HostConfig, HostConfigLogConfig, Mount as EngineMount, MountBindOptions,
         MountBindOptionsPropagationEnum, MountType, NetworkingConfig, PortBinding, ResourcesUlimits,
+        ThrottleDevice,
     },
     query_parameters::CreateContainerOptionsBuilder,
 };
 use skep_agent_runtime::{ContainerId, ContainerSpec, Mount, NetworkMode, PortMapping, RuntimeError};
+use skep_api::IoLimits;
 
 use super::{
     error, images,
@@ -137,7 +139,11 @@ fn host_config(spec: &ContainerSpec) -> HostConfig {
                 .collect(),
         ),
         devices: devices(spec),
-        device_requests: list(&spec.gpus).map(|ids| vec![gpus(ids)]),
+        device_requests: device_requests(spec),
+        blkio_device_read_iops: throttles(spec, |limits| limits.iops),
+        blkio_device_write_iops: throttles(spec, |limits| limits.iops),
+        blkio_device_read_bps: throttles(spec, |limits| limits.throughput),
+        blkio_device_write_bps: throttles(spec, |limits| limits.throughput),
         cpuset_cpus: text(&spec.cpus),
         cap_add: list(&spec.cap_add),
         cap_drop: list(&spec.cap_drop),
@@ -154,7 +160,7 @@ fn host_config(spec: &ContainerSpec) -> HostConfig {
         privileged: Some(spec.privileged),
         readonly_rootfs: Some(spec.read_only_root),
         runtime: text(&spec.runtime),
-        annotations: text(&spec.shim_group).map(|group| HashMap::from([(SHIM_GROUP.to_owned(), group)])),
+        annotations: annotations(spec),
         security_opt: list(&spec.security_opt),
         sysctls: (!spec.sysctls.is_empty()).then(|| spec.sysctls.clone().into_iter().collect()),
         ..HostConfig::default()
@@ -260,6 +266,29 @@ fn devices(spec: &ContainerSpec) -> Option<Vec<DeviceMapping>> {
         .iter()
         .map(|one| mapping(one.source.display().to_string(), &one.target, one.read_only));
     Some(Vec::from_iter(granted.chain(volumes))).filter(|all| !all.is_empty())
+}
+
+fn annotations(spec: &ContainerSpec) -> Option<HashMap<String, String>> {
+    let group = text(&spec.shim_group).map(|group| (SHIM_GROUP.to_owned(), group));
+    let all: HashMap<String, String> = spec.annotations.clone().into_iter().chain(group).collect();
+    (!all.is_empty()).then_some(all)
+}
+
+fn throttles(spec: &ContainerSpec, rate: fn(&IoLimits) -> Option<i64>) -> Option<Vec<ThrottleDevice>> {
+    let all = spec.io_limits.iter().map(|(path, limits)| ThrottleDevice {
+        path: Some(path.display().to_string()),
+        rate: rate(limits),
+    });
+    list(&Vec::from_iter(all.filter(|throttle| throttle.rate.is_some())))
+}
+
+fn device_requests(spec: &ContainerSpec) -> Option<Vec<DeviceRequest>> {
+    let cdi = list(&spec.cdi_devices).map(|names| DeviceRequest {
+        driver: Some("cdi".to_owned()),
+        device_ids: Some(names),
+        ..DeviceRequest::default()
+    });
+    list(&Vec::from_iter(list(&spec.gpus).map(gpus).into_iter().chain(cdi)))
 }
 
 /// The equivalent of `docker run --gpus device=…`.

@@ -123,6 +123,9 @@ impl Runtime for Docker {
             image_root: image_root.filter(|directory| directory.is_dir()),
             mapped_root,
             has_selinux,
+            has_cdi: info
+                .cdi_spec_dirs
+                .is_some_and(|directories| !directories.is_empty()),
             has_recursive_read_only: api >= RECURSIVE_READ_ONLY_SINCE,
             runtimes,
             default_runtime: info.default_runtime.unwrap_or_default(),

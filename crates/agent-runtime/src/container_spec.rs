@@ -62,8 +62,14 @@ pub struct ContainerSpec {
     pub volumes: Vec<EngineMount>,
     /// Device files of the node, mounted at the same paths; a directory stands for the devices in it.
     pub devices: Vec<String>,
-    /// Volumes that are block devices, and the `devices` of Compose.
+    /// Volumes that are block devices, and device files with a path of their own in the container.
     pub block_devices: Vec<BlockDevice>,
+    /// Qualified names of CDI devices, if [`super::EngineInfo::has_cdi`].
+    pub cdi_devices: Vec<String>,
+    /// Annotations for its runtime; engines before Docker 24 drop them.
+    pub annotations: BTreeMap<String, String>,
+    /// Limits by the file of a block device.
+    pub io_limits: BTreeMap<PathBuf, skep_api::IoLimits>,
     /// Ids of its GPUs.
     pub gpus: Vec<String>,
     /// CPUs that it may use, such as `0-2,5`; empty: any.

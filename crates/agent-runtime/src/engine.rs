@@ -31,6 +31,8 @@ pub struct EngineInfo {
     pub has_selinux: bool,
     /// True if it honours [`super::ContainerSpec::recursive_read_only`].
     pub has_recursive_read_only: bool,
+    /// True if it resolves CDI devices itself.
+    pub has_cdi: bool,
     /// With `userns-remap`: the machine's user and group ids of a container's root.
     pub mapped_root: Option<(u32, u32)>,
     /// The limits that it accepts and drops.

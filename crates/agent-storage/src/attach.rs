@@ -188,6 +188,9 @@ fn record(
         volume_id: id(volume).to_owned(),
         pod_name: pod.metadata.name.clone(),
         pod_uid: pod.metadata.uid.clone(),
+        io_limits: volume
+            .driver()
+            .and_then(|(driver, source)| skep_api::IoLimits::of(driver, &source.volume_attributes)),
         is_docker: matches!(backend, Backend::Docker(_)),
         read_only: source
             .persistent_volume_claim

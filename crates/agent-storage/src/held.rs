@@ -18,6 +18,7 @@ use super::{
     attachment::attached,
     backend::engine,
     error::At,
+    loop_file,
     source::path_id,
     stall,
     users::Use,
@@ -78,6 +79,11 @@ pub async fn complete(
         else {
             continue;
         };
+        if let Some(limits) = found.io_limits {
+            let mounted = path.clone();
+            spec.io_limits
+                .insert(blocking(move || loop_file::device_of(&mounted)).await?, limits);
+        }
         let is_whole = spec.mounts[index].source == *path;
         spec.mounts[index].read_only |= found.read_only;
         if found.is_docker && !is_whole {
@@ -109,6 +115,7 @@ pub async fn record_use(storage: &Storage, pod: &Pod, volumes: Vec<String>) -> R
             read_only: false,
             copy_from_image: true,
             csi: None,
+            io_limits: None,
         };
         let data_dir = storage.data_dir.clone();
         blocking(move || record.write(&data_dir, &record.volume_id)).await?;

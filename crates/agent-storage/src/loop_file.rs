@@ -2,10 +2,17 @@
 
 use std::{
     fs::{self, File},
-    path::Path,
+    os::unix::fs::MetadataExt,
+    path::{Path, PathBuf},
 };
 
-use nix::{fcntl::posix_fallocate, sys::statvfs::statvfs};
+use nix::{
+    fcntl::posix_fallocate,
+    sys::{
+        stat::{major, minor},
+        statvfs::statvfs,
+    },
+};
 
 use super::{
     Result, StorageError,
@@ -88,6 +95,14 @@ pub(super) fn grow(image: &Path, bytes: u64) -> Result<()> {
         run(command("resize2fs").arg(image))?;
     }
     record(image, bytes)
+}
+
+/// The loop device of a mounted volume.
+pub(super) fn device_of(mounted: &Path) -> Result<PathBuf> {
+    let number = fs::metadata(mounted).at("look at", mounted)?.dev();
+    let link = PathBuf::from(format!("/sys/dev/block/{}:{}", major(number), minor(number)));
+    let device = fs::read_link(&link).at("read", &link)?;
+    Ok(Path::new("/dev").join(device.file_name().unwrap_or_default()))
 }
 
 /// The size of the file for a volume of this size.

@@ -25,6 +25,8 @@ pub(super) struct Use {
     pub(super) copy_from_image: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) csi: Option<Publication>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) io_limits: Option<skep_api::IoLimits>,
 }
 
 impl Use {
