@@ -7,7 +7,8 @@ use std::{
 };
 
 use skep_api::{
-    ConfigMap, Kind, Object, ObjectKey, PersistentVolume, PersistentVolumeClaim, Pod, Secret, Volume,
+    ConfigMap, HostDevice, Kind, Object, ObjectKey, PersistentVolume, PersistentVolumeClaim, Pod, Resource,
+    Secret, Volume,
 };
 use skep_sys::RwLocked;
 
@@ -27,14 +28,15 @@ struct Tables {
     policy_inputs: Arc<PolicyInputs>,
 }
 
-/// The objects that decide whether and how a container may start: image policies, namespaces, scan reports and runtime classes.
+/// The objects that decide whether and how a container may start: image policies, namespaces, scan reports, runtime classes and
+/// host devices.
 pub type PolicyInputs = BTreeMap<(Kind, ObjectKey), Arc<Object>>;
 
 /// True for the kinds of [`PolicyInputs`].
 pub(crate) fn is_policy_input(kind: Kind) -> bool {
     matches!(
         kind,
-        Kind::ImagePolicy | Kind::Namespace | Kind::ScanReport | Kind::RuntimeClass
+        Kind::ImagePolicy | Kind::Namespace | Kind::ScanReport | Kind::RuntimeClass | Kind::HostDevice
     )
 }
 
@@ -104,6 +106,16 @@ impl Objects {
     /// The objects that image policies are evaluated with.
     pub fn policy_inputs(&self) -> Arc<PolicyInputs> {
         Arc::clone(&self.read().policy_inputs)
+    }
+
+    /// The cluster's HostDevices, by name.
+    pub fn host_devices(&self) -> Vec<HostDevice> {
+        let inputs = self.policy_inputs();
+        inputs
+            .values()
+            .filter_map(|object| HostDevice::from_object(object))
+            .cloned()
+            .collect()
     }
 
     /// A claim that is assigned to the node.

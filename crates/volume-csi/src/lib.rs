@@ -124,7 +124,8 @@ impl Socket {
             .await
     }
 
-    async fn call<A: Message + Default + 'static>(
+    /// Any unary call; device plug-ins are reached in the same way.
+    pub async fn call<A: Message + Default + 'static>(
         &self,
         service: &str,
         method: &'static str,
@@ -169,7 +170,8 @@ impl Socket {
         })
     }
 
-    fn channel(&self) -> tonic::transport::Channel {
+    /// A connection that is dialled at its first use.
+    pub fn channel(&self) -> tonic::transport::Channel {
         let path = self.0.clone();
         let connector = tower::service_fn(move |_: Uri| {
             let path = path.clone();

@@ -171,6 +171,7 @@ pub(super) fn document(object: &Object) -> Option<(String, Vec<u8>)> {
         | Object::Namespace(_)
         | Object::ScanReport(_)
         | Object::RuntimeClass(_)
+        | Object::HostDevice(_)
         | Object::PersistentVolumeClaim(_)
         | Object::PersistentVolume(_) => Some((
             named(object.kind().as_str(), &meta.namespace, &meta.name),

@@ -56,7 +56,7 @@ impl FromStr for DeviceDeclaration {
         let (resource, devices) = text
             .split_once('=')
             .ok_or("write NAME=PATH[,PATH...] or NAME=COUNT, such as example.com/serial=/dev/ttyS0")?;
-        check_name(resource)?;
+        check_resource_name(resource)?;
         let devices = match devices.parse::<u32>() {
             Ok(0) => return Err("a count of 0 declares nothing".to_owned()),
             Ok(count) => Declared::Count(count),
@@ -117,7 +117,8 @@ pub fn shared_ids(id: &str, shares: u32) -> impl Iterator<Item = String> {
     })
 }
 
-fn check_name(name: &str) -> Result<(), String> {
+/// Checks the name of a resource that a flag or a plug-in brings.
+pub fn check_resource_name(name: &str) -> Result<(), String> {
     if let Some(problem) = names::qualified_name(name) {
         return Err(format!("`{name}` {problem}"));
     }
@@ -132,7 +133,7 @@ fn check_name(name: &str) -> Result<(), String> {
     let reserved = RESERVED_DOMAINS
         .iter()
         .any(|reserved| domain == *reserved || domain.ends_with(&format!(".{reserved}")));
-    if reserved {
+    if reserved || name.starts_with(skep_api::HostDevice::RESOURCE_PREFIX) {
         return Err(format!(
             "the domain {domain} is the system's: use one of your own"
         ));

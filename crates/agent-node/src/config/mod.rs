@@ -18,13 +18,16 @@ use skep_net_dns::DomainServers;
 use skep_pki::Wire;
 use skep_sys::file::{Durability, Mode, replace};
 
-pub use self::{devices::shared_ids, signal::Pressure};
 pub use self::{
     devices::{Declared, DeviceDeclaration, GPU, GpuConfig},
     eviction::{EvictionConfig, SoftThreshold},
     ingress::IngressConfig,
     isolation::IsolationConfig,
     signal::{Amount, Signal, parse_grace_periods, parse_thresholds},
+};
+pub use self::{
+    devices::{check_resource_name, shared_ids},
+    signal::Pressure,
 };
 
 /// Configuration of an agent. Start from [`AgentConfig::default`].

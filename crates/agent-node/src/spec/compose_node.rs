@@ -51,7 +51,12 @@ pub(super) fn devices(pod: &Pod, container: &Container) -> Result<Vec<BlockDevic
             read_only: device.read_only,
         })
     };
-    options.devices.into_iter().map(granted).collect()
+    // The agent's allocator grants those of HostDevices.
+    let paths = options
+        .devices
+        .into_iter()
+        .filter(|device| !device.source.starts_with(skep_api::HostDevice::RESOURCE_PREFIX));
+    paths.map(granted).collect()
 }
 
 fn require_volume(pod: &Pod, path: &str) -> Result<(), SpecError> {

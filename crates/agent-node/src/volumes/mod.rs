@@ -249,6 +249,11 @@ impl Volumes {
         Ok(self.pod_paths.pod(pod_uid)?.join("etc"))
     }
 
+    /// The directory for a pod's device files, and the responses of its device plug-ins.
+    pub fn device_files(&self, pod_uid: &str) -> Result<PathBuf, VolumeError> {
+        Ok(self.pod_paths.pod(pod_uid)?.join("devices"))
+    }
+
     /// Uids of the pods that have files here.
     pub fn known(&self) -> Result<Vec<String>, VolumeError> {
         self.pod_paths.known()

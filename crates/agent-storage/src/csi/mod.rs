@@ -26,6 +26,7 @@ use tokio::sync::{SetOnce, watch};
 
 pub use self::{
     directory::may_be_driver,
+    registry::ServeDevicePlugin,
     release::{release_pod, unmount_all},
 };
 pub(super) use self::{
@@ -69,9 +70,9 @@ struct Plugin {
 }
 
 /// Runs for ever.
-pub async fn supervise(storage: Arc<Storage>) {
+pub async fn supervise(storage: Arc<Storage>, device_plugins: ServeDevicePlugin) {
     storage.csi.is_active.wait().await;
-    tokio::join!(registry::watch(&storage), upkeep::run(&storage));
+    tokio::join!(registry::watch(&storage, &device_plugins), upkeep::run(&storage));
 }
 
 impl Csi {

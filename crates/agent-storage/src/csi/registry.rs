@@ -5,6 +5,7 @@ use std::{
     fs,
     os::unix::fs::{FileTypeExt, MetadataExt},
     path::{Path, PathBuf},
+    pin::Pin,
     sync::Arc,
     time::Duration,
 };
@@ -32,11 +33,15 @@ const UPDATE_PERIOD_MIN: Duration = Duration::from_secs(10);
 /// A socket with its inode and the time of that: a registrar that restarts creates another at the same path.
 type SocketId = (PathBuf, [i128; 3]);
 
+/// Serves a device plug-in that has its socket in the same directory, until it has to register again.
+pub type ServeDevicePlugin =
+    Arc<dyn Fn(Socket, PluginInfo) -> Pin<Box<dyn Future<Output = ()> + Send>> + Send + Sync>;
+
 /// Removes a plugin when its task is aborted.
 struct Registered<'a>(&'a Storage, &'a Path);
 
 /// Runs for ever.
-pub(super) async fn watch(storage: &Arc<Storage>) {
+pub(super) async fn watch(storage: &Arc<Storage>, device_plugins: &ServeDevicePlugin) {
     let directory = storage
         .config
         .kubelet_dir
@@ -52,7 +57,11 @@ pub(super) async fn watch(storage: &Arc<Storage>) {
         }
         for socket in found {
             tasks.entry(socket).or_insert_with_key(|(path, _)| {
-                JoinSet::from_iter([keep(Arc::clone(storage), Socket(path.clone()))])
+                JoinSet::from_iter([keep(
+                    Arc::clone(storage),
+                    Socket(path.clone()),
+                    Arc::clone(device_plugins),
+                )])
             });
         }
         sleep(SCAN_EVERY).await;
@@ -78,9 +87,9 @@ fn sockets(directory: &Path) -> BTreeSet<SocketId> {
     found
 }
 
-async fn keep(storage: Arc<Storage>, registrar: Socket) {
+async fn keep(storage: Arc<Storage>, registrar: Socket, device_plugins: ServeDevicePlugin) {
     let mut backoff = Backoff::new(SCAN_EVERY, RETRY_MAX);
-    while !register(&storage, &registrar).await {
+    while !register(&storage, &registrar, &device_plugins).await {
         sleep(backoff.next_delay()).await;
     }
     let _registered = Registered(&storage, &registrar.0);
@@ -149,11 +158,15 @@ fn volume_limit(reported: i64) -> i32 {
     reported.max(0).try_into().unwrap_or(i32::MAX)
 }
 
-async fn register(storage: &Storage, registrar: &Socket) -> bool {
+async fn register(storage: &Storage, registrar: &Socket, device_plugins: &ServeDevicePlugin) -> bool {
     // After a reboot, sockets have no listener until their pods are back.
     let Ok(info) = registrar.plugin_info().await else {
         return false;
     };
+    if info.kind == "DevicePlugin" {
+        device_plugins(registrar.clone(), info).await;
+        return false;
+    }
     match examine(storage, registrar, &info).await {
         Ok(plugin) => {
             tracing::info!(driver = plugin.driver.name, "CSI driver registered");
@@ -183,7 +196,7 @@ async fn register(storage: &Storage, registrar: &Socket) -> bool {
 async fn examine(storage: &Storage, registrar: &Socket, info: &PluginInfo) -> Result<Plugin, String> {
     if info.kind != "CSIPlugin" {
         return Err(format!(
-            "skep registers only CSI drivers, and no {:.100}",
+            "skep registers only CSI drivers and device plug-ins, and no {:.100}",
             info.kind
         ));
     }

@@ -19,7 +19,7 @@ use super::{
     grant,
     ledger::Ledger,
     paths_there,
-    pool::{CPU, Cpu, Device, Pool, cpu_list, whole},
+    pool::{CPU, Cpu, Device, Pool, cpu_list, is_host_device, whole},
 };
 
 /// The node's devices and their allocation.
@@ -35,6 +35,8 @@ pub(crate) struct Devices {
     settled: watch::Sender<bool>,
     /// Notified when exclusive CPUs were allocated or released: the shared ones have changed.
     cpus_changed: Notify,
+    /// Changes when devices may have come, gone or failed.
+    changes: watch::Sender<()>,
 }
 
 impl Devices {
@@ -59,6 +61,7 @@ impl Devices {
             freed: Notify::new(),
             settled: watch::channel(false).0,
             cpus_changed: Notify::new(),
+            changes: watch::Sender::default(),
         };
         if let Some(ids) = &devices.gpus.declared {
             devices.set_gpus(ids);
@@ -68,7 +71,36 @@ impl Devices {
 
     /// True if GPUs are to be detected.
     pub(crate) fn detects_gpus(&self) -> bool {
-        self.gpus.declared.is_none()
+        self.gpus.declared.is_none() && !self.has_plugin(GPU)
+    }
+
+    /// True if the resource is that of a plug-in, which may be down.
+    pub(crate) fn has_plugin(&self, resource: &str) -> bool {
+        self.lock().of_plugins.contains(resource)
+    }
+
+    /// Offers the GPUs without a plug-in again.
+    pub(super) fn take_back_gpus(&self) {
+        self.lock().remove_plugin_pool(GPU);
+        if let Some(ids) = &self.gpus.declared {
+            self.set_gpus(ids);
+        }
+    }
+
+    /// Changes when devices may have come, gone or failed.
+    pub(crate) fn subscribe(&self) -> watch::Receiver<()> {
+        self.changes.subscribe()
+    }
+
+    /// Wakes the pods that have devices.
+    pub(super) fn wake_holders(&self) {
+        self.changes.send_replace(());
+    }
+
+    /// Wakes the pods that have devices, or wait for some.
+    pub(super) fn announce(&self) {
+        self.wake_holders();
+        self.freed.notify_one();
     }
 
     /// True if GPUs exist, or did earlier.
@@ -93,14 +125,17 @@ impl Devices {
 
     /// False for resources that are only counted, such as those that clients write into the node's status. GPUs may be detected later.
     pub(crate) fn is_device(&self, resource: &str) -> bool {
-        resource == GPU || (resource != CPU && self.lock().pool_mut(resource).is_some())
+        resource == GPU
+            || is_host_device(resource)
+            || (resource != CPU && self.lock().pool_mut(resource).is_some())
     }
 
-    /// Allocates a pod's devices; those that it has already are kept.
+    /// Allocates a pod's devices; those that it has already are kept. Those of plug-ins are added when its first container starts.
     pub(crate) fn take(&self, uid: &str, wants: &Wants) -> Result<Arc<PodDevices>, Shortage> {
         let mut ledger = self.lock();
         let before = ledger.used(CPU).len();
-        let taken = ledger.take(uid, wants)?;
+        let own = wants.clone().only(|name| !ledger.of_plugins.contains(name));
+        let taken = ledger.take(uid, &own)?;
         let after = ledger.used(CPU).len();
         drop(ledger);
         if before != after {
@@ -138,13 +173,13 @@ impl Devices {
 
     /// The pod's devices.
     pub(crate) fn held(&self, uid: &str) -> Option<Arc<PodDevices>> {
-        self.lock().held(uid).cloned().map(Arc::new)
+        self.lock().held_with_health(uid).map(Arc::new)
     }
 
     /// Releases a pod's devices.
     pub(crate) fn free(&self, uid: &str) {
         if self.lock().free(uid) {
-            self.freed.notify_one();
+            self.announce();
             self.cpus_changed.notify_one();
         }
     }
@@ -165,7 +200,15 @@ impl Devices {
             }
         };
         let shared = self.shared_of(&ledger);
-        grant::grant(ledger.held(uid), container, path, &shared)
+        let mut grant = grant::grant(ledger.held(uid), container, path, &shared);
+        // These resources have variables of their own.
+        for (resource, _) in ledger
+            .pools()
+            .filter(|(name, _)| is_host_device(name) || ledger.of_plugins.contains(*name))
+        {
+            grant.env.retain(|(name, _)| *name != grant::variable(resource));
+        }
+        grant
     }
 
     /// Capacity and allocatable amount of each resource.
@@ -183,6 +226,9 @@ impl Devices {
 
     /// Labels that describe the node's GPUs, with the names of NVIDIA's GPU feature discovery.
     pub(crate) fn gpu_labels(&self) -> Vec<(&'static str, String)> {
+        if self.has_plugin(GPU) {
+            return Vec::new();
+        }
         let mut ledger = self.lock();
         let Some(Pool::Devices(devices)) = ledger.pool_mut(GPU) else {
             return Vec::new();
@@ -223,7 +269,7 @@ impl Devices {
         };
         let gone = before.iter().map(|device| device.id.clone());
         devices.extend(gone.filter(|id| !there.contains(id)).map(device(true)));
-        let has_changed = devices != before;
+        let has_changed = devices != before && !ledger.of_plugins.contains(GPU);
         if has_changed {
             ledger.set_pool(GPU, Pool::Devices(devices));
         }
@@ -320,7 +366,7 @@ impl Devices {
         cpu_list(&left)
     }
 
-    fn lock(&self) -> MutexGuard<'_, Ledger> {
+    pub(super) fn lock(&self) -> MutexGuard<'_, Ledger> {
         self.ledger.locked()
     }
 }

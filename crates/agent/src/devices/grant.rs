@@ -56,8 +56,9 @@ fn once(ids: impl Iterator<Item = String>) -> Vec<String> {
     all
 }
 
-/// `SKEP_DEVICE_EXAMPLE_COM_SERIAL` for `example.com/serial`.
-fn variable(resource: &str) -> String {
+/// `SKEP_DEVICE_EXAMPLE_COM_SERIAL` for `example.com/serial`, and `SKEP_DEVICE_SCALE` for the HostDevice `scale`.
+pub(super) fn variable(resource: &str) -> String {
+    let resource = resource.trim_start_matches(skep_api::HostDevice::RESOURCE_PREFIX);
     let name = resource.chars().map(|c| {
         if c.is_ascii_alphanumeric() {
             c.to_ascii_uppercase()

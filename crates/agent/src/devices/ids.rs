@@ -13,6 +13,9 @@ pub(crate) type Ids = BTreeMap<String, Vec<String>>;
 #[serde(transparent)]
 pub(crate) struct PodDevices {
     pub(super) containers: BTreeMap<String, Ids>,
+    /// By resource and id, the devices that are not known to be healthy.
+    #[serde(skip)]
+    pub(super) impaired: BTreeMap<(String, String), ResourceHealthStatus>,
 }
 
 impl PodDevices {
@@ -42,7 +45,7 @@ impl PodDevices {
             };
             ResourceStatus {
                 name: name.clone(),
-                resources: ids.into_iter().map(one).collect(),
+                resources: ids.into_iter().map(|id| self.health(name, id)).collect(),
             }
         };
         self.of(container).into_iter().flatten().map(describe).collect()
@@ -59,12 +62,13 @@ impl PodDevices {
         let names = self.containers.values().flat_map(BTreeMap::keys);
         names.map(String::as_str).collect()
     }
-}
 
-fn one(id: String) -> ResourceHealth {
-    ResourceHealth {
-        resource_id: id,
-        health: ResourceHealthStatus::Healthy,
-        message: None,
+    fn health(&self, resource: &str, id: String) -> ResourceHealth {
+        let impaired = self.impaired.get(&(resource.to_owned(), id.clone()));
+        ResourceHealth {
+            resource_id: id,
+            health: impaired.copied().unwrap_or(ResourceHealthStatus::Healthy),
+            message: None,
+        }
     }
 }

@@ -2,16 +2,20 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use skep_api::ResourceHealthStatus;
+
 use super::{
     Wants,
     ids::{Ids, PodDevices},
-    pool::Pool,
+    pool::{Device, Pool, is_host_device},
 };
 
 /// Devices by pod.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Ledger {
     pools: BTreeMap<String, Pool>,
+    /// The resources whose pools come from plug-ins.
+    pub(super) of_plugins: BTreeSet<String>,
     /// By the pod's uid.
     held: BTreeMap<String, PodDevices>,
 }
@@ -36,6 +40,113 @@ impl Ledger {
     /// Sets the node's devices; allocations are kept.
     pub(super) fn set_pool(&mut self, resource: &str, pool: Pool) {
         self.pools.insert(resource.to_owned(), pool);
+    }
+
+    /// Sets the devices of a plug-in; true if they have changed.
+    pub(super) fn set_plugin_pool(&mut self, resource: &str, devices: Vec<Device>) -> bool {
+        self.of_plugins.insert(resource.to_owned());
+        let before = self.pools.insert(resource.to_owned(), Pool::Devices(devices));
+        before.as_ref() != self.pools.get(resource)
+    }
+
+    /// Marks the devices of a plug-in as missing.
+    pub(super) fn withdraw_plugin_pool(&mut self, resource: &str) {
+        let mut devices = self.devices(resource).to_vec();
+        devices.iter_mut().for_each(|device| device.missing = true);
+        self.set_plugin_pool(resource, devices);
+    }
+
+    pub(super) fn remove_plugin_pool(&mut self, resource: &str) {
+        self.of_plugins.remove(resource);
+        self.pools.remove(resource);
+    }
+
+    /// Replaces the pools of all HostDevices.
+    pub(super) fn set_host_pools(&mut self, pools: impl Iterator<Item = (String, Vec<Device>)>) {
+        self.pools.retain(|resource, _| !is_host_device(resource));
+        self.pools
+            .extend(pools.map(|(resource, devices)| (resource, Pool::Devices(devices))));
+    }
+
+    pub(super) fn is_present(&self, resource: &str, id: &str) -> bool {
+        self.devices(resource)
+            .iter()
+            .any(|device| device.id == id && !device.missing)
+    }
+
+    /// The devices that are present, and that no pod has.
+    pub(super) fn free_ids(&self, resource: &str) -> Vec<String> {
+        let used = self.used(resource);
+        let mut ids = self.pools.get(resource).map(Pool::present).unwrap_or_default();
+        ids.retain(|id| !used.contains(id.as_str()));
+        ids
+    }
+
+    /// Sets a container's devices of one resource; false if another pod has some, or this one has released its own.
+    pub(super) fn assign(&mut self, uid: &str, container: &str, resource: &str, ids: &[String]) -> bool {
+        let Some(mut held) = self.held.get(uid).cloned() else {
+            return false;
+        };
+        held.containers
+            .entry(container.to_owned())
+            .or_default()
+            .insert(resource.to_owned(), ids.to_vec());
+        self.restore(uid, held)
+    }
+
+    /// Swaps the pod's missing HostDevices for free ones: in another port, the same hardware has another id.
+    pub(super) fn replace_unplugged(&mut self, uid: &str) {
+        let Some(before) = self.held.get(uid).cloned() else {
+            return;
+        };
+        let mut after = before.clone();
+        for resource in before.resources().into_iter().filter(|name| is_host_device(name)) {
+            let missing = before
+                .all(resource)
+                .into_iter()
+                .filter(|id| !self.is_present(resource, id));
+            for (old, new) in missing.zip(self.free_ids(resource)) {
+                let ids = after
+                    .containers
+                    .values_mut()
+                    .filter_map(|ids| ids.get_mut(resource));
+                ids.flatten()
+                    .filter(|id| id.as_str() == old)
+                    .for_each(|id| id.clone_from(&new));
+            }
+        }
+        self.held.insert(uid.to_owned(), after);
+    }
+
+    /// The pod's devices with their health. That is unknown while a plug-in has not listed any.
+    pub(super) fn held_with_health(&self, uid: &str) -> Option<PodDevices> {
+        let held = self.held.get(uid)?;
+        let mut checked = held.clone();
+        for resource in held.resources() {
+            let mut impaired = held.all(resource);
+            for id in self.pools.get(resource).map(Pool::present).unwrap_or_default() {
+                impaired.remove(id.as_str());
+            }
+            let is_unlisted = self.of_plugins.contains(resource) && self.devices(resource).is_empty();
+            let health = if is_unlisted {
+                ResourceHealthStatus::Unknown
+            } else {
+                ResourceHealthStatus::Unhealthy
+            };
+            checked.impaired.extend(
+                impaired
+                    .into_iter()
+                    .map(|id| ((resource.to_owned(), id.to_owned()), health)),
+            );
+        }
+        Some(checked)
+    }
+
+    fn devices(&self, resource: &str) -> &[Device] {
+        match self.pools.get(resource) {
+            Some(Pool::Devices(devices)) => devices,
+            _ => &[],
+        }
     }
 
     pub(super) fn pools(&self) -> impl Iterator<Item = (&str, &Pool)> {
@@ -111,7 +222,7 @@ impl Ledger {
                 resource: resource.to_owned(),
                 requested: total,
                 available: pool.map_or(0, |pool| pool.free(&used)),
-                lasting: u64::try_from(there).unwrap_or(u64::MAX) < total,
+                lasting: !is_host_device(resource) && u64::try_from(there).unwrap_or(u64::MAX) < total,
             }
         };
         let total = usize::try_from(total).map_err(|_| short())?;

@@ -50,6 +50,22 @@ impl Pool {
         }
     }
 
+    /// The ids that can be allocated, whether they are or not.
+    pub(super) fn present(&self) -> Vec<String> {
+        match self {
+            Self::Devices(devices) => devices
+                .iter()
+                .filter(|device| !device.missing)
+                .map(|device| device.id.clone())
+                .collect(),
+            Self::Cpus(cpus, kept) => cpus
+                .iter()
+                .filter(|cpu| !kept.contains(&cpu.id))
+                .map(|cpu| cpu.id.to_string())
+                .collect(),
+        }
+    }
+
     /// The number of free devices.
     pub(super) fn free(&self, used: &BTreeSet<&str>) -> usize {
         match self {
@@ -78,6 +94,11 @@ impl Cpu {
     fn is_free(self, used: &BTreeSet<&str>, kept: &BTreeSet<u32>) -> bool {
         !kept.contains(&self.id) && !used.contains(self.id.to_string().as_str())
     }
+}
+
+/// True for the resource of a HostDevice.
+pub(super) fn is_host_device(resource: &str) -> bool {
+    resource.starts_with(skep_api::HostDevice::RESOURCE_PREFIX)
 }
 
 /// The device of a share.

@@ -12,7 +12,7 @@ use skep_agent_node::{Events, NodeHealth, config::AgentConfig};
 use skep_agent_runtime::EngineInfo;
 use tokio::{sync::watch, time::MissedTickBehavior};
 
-use super::{Devices, cpus, discovery};
+use super::{Devices, Plugins, cpus, discovery};
 use crate::engine::EngineState;
 
 const EVERY: Duration = Duration::from_secs(10);
@@ -26,6 +26,7 @@ pub(crate) struct DeviceWatch {
     pub(crate) health: Arc<NodeHealth>,
     pub(crate) events: Arc<Events>,
     pub(crate) devices: Arc<Devices>,
+    pub(crate) plugins: Arc<Plugins>,
     /// The number of GPUs that were reported as unusable because the engine lacks a runtime for them.
     pub(crate) useless_gpus: AtomicUsize,
 }
@@ -45,7 +46,7 @@ pub(crate) async fn watch(watch: Arc<DeviceWatch>, mut engine: watch::Receiver<E
                 Err(_) => return,
             },
         };
-        let is_due = polls.is_multiple_of(GPUS_EVERY);
+        let is_due = watch.plugins.expire().await || polls.is_multiple_of(GPUS_EVERY);
         polls = polls.wrapping_add(1);
         let mut has_changed = check_files(&watch.events, &watch.devices);
         check_cpus(&watch);
@@ -55,6 +56,7 @@ pub(crate) async fn watch(watch: Arc<DeviceWatch>, mut engine: watch::Receiver<E
         }
         if has_changed {
             watch.health.changed.notify_one();
+            watch.devices.announce();
         }
     }
 }

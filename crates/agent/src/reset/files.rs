@@ -23,6 +23,7 @@ const AGENT: &[&str] = &[
     "programs",
     "gate",
     "drbd-helper",
+    "device-plugins.",
     "ingress.",
     "netd.",
     "agent.sock",

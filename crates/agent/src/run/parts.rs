@@ -20,7 +20,7 @@ use tokio::sync::Semaphore;
 
 use crate::{
     alerts::{AlertMonitor, Alerts},
-    devices::{CpuPolicy, DeviceWatch, Devices},
+    devices::{CpuPolicy, DeviceWatch, Devices, Hotplug, Plugins},
     engine::{EngineWatch, crun::Crun, leftovers::Leftovers, shims::Shims},
     error::AgentError,
     eviction,
@@ -69,6 +69,8 @@ pub(super) struct Parts {
     pub(super) images: Arc<Images>,
     pub(super) exchange: skep_image_transfer::Node,
     pub(super) devices: Arc<Devices>,
+    pub(super) plugins: Arc<Plugins>,
+    pub(super) hotplug: Arc<Hotplug>,
     pub(super) network: Arc<Network>,
     pub(super) ingress: Arc<Ingress>,
     pub(super) prober: Arc<Prober>,
@@ -97,7 +99,7 @@ impl Parts {
         let gate = install_gate(&config).await?;
         let (network, commands) = Network::new(&config, dataplane);
         let cpu_policy = CpuPolicy::of(&config).map_err(AgentError::Config)?;
-        let devices = Devices::new(&config.devices, config.gpus.clone(), cpu_policy);
+        let devices = Arc::new(Devices::new(&config.devices, config.gpus.clone(), cpu_policy));
         let store = skep_image_registry::Store::new(config.data_dir.join("images"));
         let exchange = skep_image_transfer::Node::new(&config.node_name, store);
         let images = Images::new(runtime.clone(), &config.data_dir).with_exchange(exchange.clone());
@@ -126,7 +128,21 @@ impl Parts {
             inventory: Arc::default(),
             storage: Arc::new(storage),
             images: Arc::new(images),
-            devices: Arc::new(devices),
+            plugins: Arc::new(Plugins::load(
+                config.clone(),
+                health.clone(),
+                events.clone(),
+                roster.clone(),
+                devices.clone(),
+            )),
+            hotplug: Arc::new(Hotplug::new(
+                config.clone(),
+                health.clone(),
+                events.clone(),
+                objects.clone(),
+                devices.clone(),
+            )),
+            devices,
             network: Arc::new(network),
             ingress: Arc::new(Ingress::new(&config)),
             prober: Arc::new(prober),
@@ -184,7 +200,7 @@ impl Parts {
 
     pub(super) fn device_watch(&self) -> Arc<DeviceWatch> {
         handles!(self => DeviceWatch {
-            config, health, events, devices;
+            config, health, events, devices, plugins;
             useless_gpus: AtomicUsize::new(0),
         })
     }
@@ -243,7 +259,7 @@ impl Parts {
     pub(super) fn pod_manager(&self) -> Arc<manager::Handles> {
         handles!(self => manager::Handles {
             config, identity, health, machine, addresses, events, outbox, link, roster, objects, checkpoint,
-            volumes, storage, devices, network;
+            volumes, storage, devices, hotplug, network;
             leftovers: self.leftovers(),
             worker: self.worker(),
         })
@@ -252,7 +268,7 @@ impl Parts {
     fn worker(&self) -> Arc<WorkerHandles> {
         handles!(self => WorkerHandles {
             config, health, addresses, events, outbox, link, checkpoint, runtime, volumes, devices, network,
-            prober, suspender;
+            hotplug, prober, suspender;
             connector: self.connector(),
             executor: self.executor(),
         })
@@ -261,7 +277,7 @@ impl Parts {
     fn executor(&self) -> Arc<Executor> {
         handles!(self => Executor {
             config, identity, machine, addresses, events, link, objects, runtime, volumes, storage, images,
-            exchange, devices, network, health, shims, crun;
+            exchange, devices, plugins, hotplug, network, health, shims, crun;
             connector: self.connector(),
             starts: Semaphore::new(self.config.parallel_starts.max(1)),
         })

@@ -108,12 +108,7 @@ pub(super) async fn start(
         devices::watch(device_watch, engine.clone()),
     );
     parts.spawn_storage(tasks);
-    let pinned = pinning::run(
-        parts.identity.clone(),
-        parts.runtime.clone(),
-        parts.devices.clone(),
-    );
-    spawn(tasks, "cpu keeper", pinned);
+    parts.spawn_devices(tasks);
     let handles = handles!(parts => gc::Handles { config, runtime, images, exchange, devices });
     spawn(
         tasks,
@@ -160,9 +155,19 @@ impl Parts {
         spawn(tasks, "netd", netd::supervise(handles, tls.unwrap_or_default()));
     }
 
+    fn spawn_devices(&self, tasks: &mut Tasks) {
+        let pinned = pinning::run(self.identity.clone(), self.runtime.clone(), self.devices.clone());
+        spawn(tasks, "cpu keeper", pinned);
+        spawn(tasks, "device plug-ins", self.plugins.clone().run());
+        spawn(tasks, "hotplug", self.hotplug.clone().run());
+    }
+
     fn spawn_storage(&self, tasks: &mut Tasks) {
         spawn(tasks, "storage", storage::reconcile(self.storage.clone()));
-        spawn(tasks, "csi", storage::csi::supervise(self.storage.clone()));
+        let plugins = self.plugins.clone();
+        let serve: storage::csi::ServeDevicePlugin =
+            Arc::new(move |registrar, info| Box::pin(plugins.clone().serve_discovered(registrar, info)));
+        spawn(tasks, "csi", storage::csi::supervise(self.storage.clone(), serve));
         let handles = handles!(self => replication::Handles { storage, addresses, health, link });
         spawn(tasks, "replication", replication::supervise(handles));
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use skep_api::Time;
 
-use super::{Failure, Work};
+use super::{Failure, NO_DEVICES, Work};
 
 /// A run of this length resets the crash counter.
 pub(super) const RESET_AFTER: Duration = Duration::from_secs(600);
@@ -45,6 +45,7 @@ pub(super) fn retry(work: &Work, failure: &Failure) -> Duration {
         return doubled(Duration::from_secs(1), failures.saturating_sub(1)).min(ENGINE_BACKOFF_MAX);
     }
     let first = match work {
+        _ if failure.reason == NO_DEVICES => Duration::from_secs(1),
         Work::Image(_) | Work::Start(_) | Work::Holder | Work::Resize(_) | Work::ResizePod => {
             Duration::from_secs(10)
         }

@@ -8,7 +8,7 @@ use skep_api::{
 use skep_proto::pod_messages;
 
 use super::{
-    Desired, Failure, Observed, Role, Run, Work, backoff, ephemeral,
+    Desired, Failure, NO_DEVICES, Observed, Role, Run, Work, backoff, ephemeral,
     goal::Goal,
     next::{Next, ended_for_good, is_resumed, next},
     plan::Plan,
@@ -152,7 +152,11 @@ fn state(
                     None if run.round < restart::round(desired, observed) => {
                         waiting(reason(restart::RESTARTING_ALL, ""))
                     }
-                    None if is_resumed(desired, container, run) => waiting(reason("ContainerCreating", "")),
+                    None if is_resumed(desired, container, run)
+                        || observed.has_lost_device(&container.name, run) =>
+                    {
+                        waiting(reason("ContainerCreating", ""))
+                    }
                     None => terminated(run, now),
                 }
             }
@@ -276,6 +280,9 @@ fn blocked(
     now: Time,
     plan: &mut Plan<'_>,
 ) -> Option<ContainerStateWaiting> {
+    if let Some(why) = observed.device_obstacle(&container.name) {
+        return Some(reason(NO_DEVICES, why));
+    }
     let failed = |work| observed.failed.get(&work).filter(|failure| failure.count > 0);
     if let Some(failure) = failed(Work::Image(container.name.clone())) {
         return Some(image_failure(container, failure, now, plan));

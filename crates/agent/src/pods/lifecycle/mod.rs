@@ -45,7 +45,7 @@ mod suspension_tests;
 pub(crate) use action::{Action, Work};
 pub(crate) use desired::{Desired, Obstacle, REJECTED, Role, Suspension};
 pub(crate) use ephemeral::{Namespaces, namespaces};
-pub(crate) use observed::{Address, Failure, Hook, Image, Observed, Probed, VolumeState};
+pub(crate) use observed::{Address, Failure, Hook, Image, NO_DEVICES, Observed, Probed, VolumeState};
 pub(crate) use resize::{adopted_pod_resources, adopted_resources};
 pub(crate) use restart::round;
 pub(crate) use run::{CRASHES_LABEL, HOLDER, IMAGE_LABEL, RESOURCES_LABEL, ROUND_LABEL, Run, SANDBOX_LABEL};

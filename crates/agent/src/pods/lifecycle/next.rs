@@ -62,7 +62,10 @@ pub(super) fn next<'a>(
     if !run.is_over() {
         return if run.is_running() {
             Next::Running(run)
-        } else if is_changed(desired, run, container) || !is_present(desired, observed, run) {
+        } else if is_changed(desired, run, container)
+            || !is_present(desired, observed, run)
+            || observed.has_lost_device(&container.name, run)
+        {
             Next::Discard(run)
         } else {
             Next::Resume(run)
@@ -88,7 +91,10 @@ pub(super) fn next<'a>(
     if !is_restarted(desired, container, role, exit_code(run)) {
         return Next::Over { well };
     }
-    if run.was_suspended {
+    if run.was_suspended
+        || observed.has_lost_device(&container.name, run)
+            && ended_for_good(desired, observed, container).is_none()
+    {
         return Next::Start { attempt, crashes: 0 };
     }
     if !(own_policy(desired, container).allows(well, run.attempt) || was_interrupted(desired, observed, run))

@@ -10,7 +10,13 @@ use skep_agent_runtime::{ContainerId, ImageInfo, RunState};
 use skep_api::{PodStatus, ResourceRequirements, Time};
 
 use super::{Run, Work, run::container_id};
-use crate::{devices::PodDevices, eviction::Evicted};
+use crate::{
+    devices::{Attachment, PodDevices},
+    eviction::Evicted,
+};
+
+/// The waiting reason of a container that lacks a device.
+pub(crate) const NO_DEVICES: &str = "FailedAllocateDevices";
 
 /// The observed state of a pod. Everything but `images`, `failed`, `working` and `hooks` can be rebuilt from the engine.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -25,6 +31,8 @@ pub(crate) struct Observed {
     pub(crate) address: Address,
     /// The allocated devices and exclusive CPUs.
     pub(crate) devices: Option<Arc<PodDevices>>,
+    /// The removable devices, by container name.
+    pub(crate) attachments: BTreeMap<String, Attachment>,
     /// The container that holds the pod's namespaces, if there is one.
     pub(crate) holder: Option<Run>,
     /// Runs by container name, oldest first.
@@ -67,6 +75,18 @@ impl Observed {
     /// The newest of [`Self::started`].
     pub(crate) fn latest_started(&self, container: &str) -> Option<&Run> {
         self.started(container).next_back()
+    }
+
+    /// Why a container cannot have its removable devices now.
+    pub(crate) fn device_obstacle(&self, container: &str) -> Option<&str> {
+        self.attachments.get(container)?.obstacle.as_deref()
+    }
+
+    /// True if a device of the run has been unplugged since its creation.
+    pub(crate) fn has_lost_device(&self, container: &str, run: &Run) -> bool {
+        self.attachments
+            .get(container)
+            .is_some_and(|attachment| attachment.outdates(&run.attachment))
     }
 
     /// All runs, including the holder.

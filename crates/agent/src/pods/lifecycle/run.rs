@@ -7,6 +7,8 @@ use skep_agent_node::spec::{ContainerKind, ContainerLabels, label};
 use skep_agent_runtime::{Container, ContainerId, ContainerNetwork, RunState};
 use skep_api::{ContainerUser, FromValue, ResourceRequirements, Time, stack::HealthCheck};
 
+use crate::devices::ATTACHMENT_LABEL;
+
 /// The container name of a pod's holder.
 pub(crate) const HOLDER: &str = "POD";
 
@@ -37,6 +39,8 @@ pub(crate) struct Run {
     pub(crate) round: u32,
     /// The sandbox in which it was started; empty if unknown.
     pub(crate) sandbox: String,
+    /// Identifies the files of its removable devices; empty if it has none.
+    pub(crate) attachment: String,
     /// True if it is in another container's network namespace, or the node's.
     pub(crate) joined: bool,
     /// Hash of the container's definition.
@@ -92,6 +96,7 @@ impl Run {
         Self {
             crashes: document(labels, CRASHES_LABEL).unwrap_or(0),
             round: document(labels, ROUND_LABEL).unwrap_or(0),
+            attachment: labels.get(ATTACHMENT_LABEL).cloned().unwrap_or_default(),
             sandbox: labels.get(SANDBOX_LABEL).cloned().unwrap_or_default(),
             resources: document(labels, RESOURCES_LABEL),
             health_check: document(labels, label::HEALTH_CHECK),

@@ -43,7 +43,7 @@ pub(super) fn plan(desired: &Desired, observed: &Observed, now: Time, plan: &mut
             observed,
             container,
             &next,
-            volumes && address && devices && holder,
+            volumes && address && devices && holder && observed.device_obstacle(&container.name).is_none(),
             plan,
         );
     }
@@ -236,6 +236,11 @@ fn plan_running(
     let failed = observed.probes.get(&run.id).and_then(|probed| probed.failed);
     let why = if is_changed(desired, run, container) {
         format!("Container {name} definition changed, will be restarted")
+    } else if observed.has_lost_device(name, run) {
+        ending.grace = observed.attachments[name]
+            .grace
+            .map_or(ending.grace, |most| most.min(ending.grace));
+        format!("Container {name} has lost a device, and will be restarted with it")
     } else if let Some(probe) = failed {
         ending.grace = probe_grace(container, probe).unwrap_or(ending.grace);
         format!("Container {name} failed {probe} probe, will be restarted")

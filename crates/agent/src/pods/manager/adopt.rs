@@ -148,11 +148,15 @@ impl Manager {
                 let is_over = self.pods.get(uid).is_none_or(|assigned| {
                     matches!(assigned.pod.status.phase, PodPhase::Succeeded | PodPhase::Failed)
                 });
-                let mut wanted = containers.iter().filter(|container| {
+                let wanted = containers.iter().filter(|container| {
                     let runs = matches!(container.state, RunState::Running { .. });
                     runs == running && (runs || !is_over)
                 });
-                if let Some(label) = wanted.find_map(|container| container.labels.get(label::DEVICES)) {
+                // A device that was plugged in again has another id in the labels of later runs.
+                let labels = wanted.filter_map(|container| {
+                    Some((started(container), container.labels.get(label::DEVICES)?))
+                });
+                if let Some((_, label)) = labels.max() {
                     self.handles.devices.restore(uid, label);
                 }
             }
@@ -214,4 +218,12 @@ fn by_pod(containers: Vec<Container>) -> BTreeMap<String, Vec<Container>> {
         }
     }
     by_pod
+}
+
+fn started(container: &Container) -> Option<skep_api::Time> {
+    match container.state {
+        RunState::Created => None,
+        RunState::Running { started } => Some(started),
+        RunState::Exited { started, .. } => started,
+    }
 }

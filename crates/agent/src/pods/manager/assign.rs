@@ -66,6 +66,7 @@ impl Manager {
                 self.remove(&removal.uid, &key);
             }
         }
+        self.handles.hotplug.follow_objects().await;
         self.handles.storage.csi.wake();
         if self.handles.storage.assign(self.handles.objects.volumes())
             || stored

@@ -36,7 +36,7 @@ use super::{
     worker::{Inbox, WorkerHandles},
 };
 use crate::{
-    devices::Devices,
+    devices::{Devices, Hotplug},
     engine::{EngineUpdate, leftovers::Leftovers},
     eviction::Eviction,
     network::Network,
@@ -61,6 +61,7 @@ pub(crate) struct Handles {
     pub(crate) volumes: Volumes,
     pub(crate) storage: Arc<Storage>,
     pub(crate) devices: Arc<Devices>,
+    pub(crate) hotplug: Arc<Hotplug>,
     pub(crate) network: Arc<Network>,
     pub(crate) leftovers: Arc<Leftovers>,
     pub(crate) worker: Arc<WorkerHandles>,

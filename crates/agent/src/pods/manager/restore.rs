@@ -37,6 +37,7 @@ impl Manager {
             pods = pods.len(),
             "no server is reachable: starting pods from the checkpoint"
         );
+        self.handles.hotplug.follow_objects().await;
         self.set_up_network_for(&pods).await;
         let before = std::mem::replace(&mut self.source, Source::Checkpoint);
         for pod in &pods {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use skep_agent_node::{
     MachineFacts,
+    config::GPU,
     spec::{self, ContainerKind, Facts, Grant, Inputs, OwnNetwork},
     volumes::tmpfs,
 };
@@ -14,7 +15,7 @@ use skep_net_plan::names::ResolvConf;
 
 use super::{env, image::lacks_tag, image_policy, job::Job, mounts, name_files, selinux};
 use crate::{
-    devices::gpu_runtime,
+    devices::{Edits, gpu_runtime},
     pods::lifecycle::{CRASHES_LABEL, IMAGE_LABEL, RESOURCES_LABEL, ROUND_LABEL, SANDBOX_LABEL},
 };
 
@@ -39,6 +40,7 @@ pub(super) async fn holder(job: &Job) -> Result<ContainerSpec, String> {
 pub(super) async fn container(
     job: &Job,
     volumes: &Held,
+    edits: Edits,
     name: &str,
     attempt: u32,
     crashes: u32,
@@ -60,9 +62,10 @@ pub(super) async fn container(
     let env = env::resolve(job, container, facts)
         .await
         .map_err(|error| error.to_string())?;
-    let grant = grant(job, name);
+    let grant = grant(job, name, &edits);
     let mut vars = with_devices(env.vars, &grant.env);
-    if job.executor.devices.has_gpus() {
+    // NVIDIA's plug-in and exporter see all GPUs without being privileged.
+    if job.executor.devices.has_gpus() && !storage::csi::may_be_driver(&job.executor.storage, pod) {
         confine_gpus(&mut vars, container, &grant);
     }
     let expanded = spec::expand_sub_paths(container, &vars).map_err(|error| error.to_string())?;
@@ -124,6 +127,7 @@ pub(super) async fn container(
     let mut spec = with_name_files(job, spec, network_inputs, kind).await?;
     spec.flat_mounts = flat_mounts(job, container, &spec);
     selinux::label_mounts(job, container, &spec).await?;
+    edits.apply(&mut spec);
     Ok(spec)
 }
 
@@ -190,9 +194,13 @@ fn join_target(job: &Job, spec: &mut ContainerSpec) {
 }
 
 /// The container's devices. NVIDIA's toolkit refuses the UUID of a Jetson's only GPU, and takes its index.
-fn grant(job: &Job, name: &str) -> Grant {
+fn grant(job: &Job, name: &str, edits: &Edits) -> Grant {
     let devices = &job.executor.devices;
     let mut grant = devices.grant(&job.desired.pod.metadata.uid, name);
+    grant.env.extend(edits.env.clone());
+    if devices.has_plugin(GPU) {
+        grant.gpus.clear();
+    }
     if !grant.gpus.is_empty()
         && devices.has_one_gpu()
         && gpu_runtime(&job.executor.config.system_root).is_some()
@@ -225,7 +233,9 @@ fn confine_gpus(vars: &mut Vec<(String, String)>, container: &skep_api::Containe
     {
         return;
     }
-    let granted = if grant.gpus.is_empty() {
+    let granted = if let Some((_, of_plugin)) = grant.env.iter().find(|(name, _)| name == VISIBLE) {
+        of_plugin.clone()
+    } else if grant.gpus.is_empty() {
         "void".to_owned()
     } else {
         grant.gpus.join(",")

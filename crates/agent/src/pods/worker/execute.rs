@@ -105,6 +105,7 @@ impl Job {
         let result = async {
             if !refresh {
                 storage::attach(&self.executor.storage, &self.desired.pod).await?;
+                self.executor.plugins.open_sockets_for(&self.desired.pod).await;
                 image_volumes::set_up(self).await?;
             }
             result.await.map_err(StorageError::from)

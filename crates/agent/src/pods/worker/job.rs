@@ -15,7 +15,7 @@ use tokio::sync::Semaphore;
 
 use super::{Connector, tokens::Tokens};
 use crate::{
-    devices::Devices,
+    devices::{Devices, Hotplug, Plugins},
     engine::{ENGINE_WARNING, crun::Crun, shims::Shims},
     images::Images,
     network::Network,
@@ -43,6 +43,8 @@ pub(crate) struct Executor {
     pub(crate) images: Arc<Images>,
     pub(crate) exchange: skep_image_transfer::Node,
     pub(crate) devices: Arc<Devices>,
+    pub(crate) hotplug: Arc<Hotplug>,
+    pub(crate) plugins: Arc<Plugins>,
     pub(crate) network: Arc<Network>,
     pub(crate) connector: Arc<Connector>,
     /// Limits how many containers are created and started concurrently.

@@ -65,6 +65,7 @@ fn may_start_slowly(job: &Job, spec: &ContainerSpec) -> bool {
         || is_throttled(of_pod)
         || !spec.runtime.is_empty()
         || !spec.gpus.is_empty()
+        || !spec.cdi_devices.is_empty()
 }
 
 async fn has_remote_mount(job: &Job, spec: &ContainerSpec) -> bool {

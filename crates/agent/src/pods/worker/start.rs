@@ -8,7 +8,7 @@ use skep_agent_storage::{self as storage, Held};
 use skep_api::ContainerUser;
 
 use super::{
-    build, connect,
+    build, connect, devices,
     examine::{examine, not_started},
     features,
     job::Job,
@@ -27,8 +27,11 @@ const ADDRESS_WAIT: Duration = Duration::from_millis(100);
 
 /// Makes and starts a run of a container.
 pub(super) async fn container(job: &Job, name: &str, attempt: u32, crashes: u32) -> ActionResult {
+    let edits = devices::edits(job, name)
+        .await
+        .map_err(|problem| (Vec::new(), problem))?;
     let volumes = hold_volumes(job).await?;
-    let mut spec = match build::container(job, &volumes, name, attempt, crashes).await {
+    let mut spec = match build::container(job, &volumes, edits, name, attempt, crashes).await {
         Ok(spec) => spec,
         Err(message) => {
             job.emit_event(name, true, "Failed", format!("Error: {message}"));
@@ -126,7 +129,10 @@ async fn hold_volumes(job: &Job) -> Result<Held, (Vec<Observation>, Problem)> {
 async fn create_and_start(job: &Job, name: &str, mut spec: ContainerSpec, mut run: Run) -> ActionResult {
     shim::share(job, name, &mut spec).await;
     // NVIDIA's hook is made for runc.
-    let prefers_crun = spec.runtime.is_empty() && spec.gpus.is_empty() && job.executor.crun.is_usable().await;
+    let prefers_crun = spec.runtime.is_empty()
+        && spec.gpus.is_empty()
+        && spec.cdi_devices.is_empty()
+        && job.executor.crun.is_usable().await;
     if prefers_crun {
         CRUN.clone_into(&mut spec.runtime);
     }

@@ -26,7 +26,7 @@ use super::{
     tokens::Tokens,
 };
 use crate::{
-    devices::Devices,
+    devices::{Devices, Hotplug},
     network::Network,
     pods::{
         lifecycle::{self, Action, Address, Desired, HOLDER, Observed, VolumeState, Work},
@@ -46,6 +46,7 @@ pub(crate) struct WorkerHandles {
     pub(crate) runtime: Arc<dyn Runtime>,
     pub(crate) volumes: Volumes,
     pub(crate) devices: Arc<Devices>,
+    pub(crate) hotplug: Arc<Hotplug>,
     pub(crate) network: Arc<Network>,
     pub(crate) prober: Arc<Prober>,
     pub(crate) suspender: Arc<Suspender>,
@@ -141,6 +142,7 @@ impl Worker {
         let mut measure_at = Instant::now() + storage::MEASURE_EVERY;
         let is_limited = storage::is_limited(&self.desired.pod);
         let mut suspensions = self.handles.suspender.subscribe();
+        let mut devices = self.handles.devices.subscribe();
         loop {
             let was_suspended = self.desired.suspension.is_some();
             let updates = self.inbox.take();
@@ -157,9 +159,11 @@ impl Worker {
             if again_in.is_none() && !is_limited {
                 self.declare_if_idle();
             }
+            let has_devices = self.observed.devices.is_some() || !self.observed.attachments.is_empty();
             tokio::select! {
                 () = self.inbox.arrived() => {}
                 _ = suspensions.changed() => {}
+                _ = devices.changed(), if has_devices => {}
                 Some(done) = self.tasks.join_next() => self.finish(done),
                 () = sleep(again_in) => {}
                 () = self.tokens.due(&self.handles.link), if self.can_refresh_volumes() => {
@@ -207,6 +211,7 @@ impl Worker {
             while let Some(done) = self.tasks.try_join_next() {
                 self.finish(done);
             }
+            self.observe_devices();
             let step = lifecycle::step(&self.desired, &self.observed, clock::now());
             // Another status may be another goal, such as for a pod that is over now.
             let mut settled = !self.publish(step.status, step.gone);

@@ -15,7 +15,7 @@ use super::{
 };
 use crate::{
     eviction::Evicted,
-    pods::lifecycle::{Failure, Work},
+    pods::lifecycle::{Failure, NO_DEVICES, Work},
 };
 
 impl Worker {
@@ -170,7 +170,7 @@ fn over_limit(message: String) -> Observation {
 fn is_own_fault(work: &Work, failure: &Failure) -> bool {
     let lacks_object = matches!(
         failure.reason,
-        "CreateContainerConfigError" | super::image_policy::REASON | super::features::NO_RUNTIME
+        "CreateContainerConfigError" | NO_DEVICES | super::image_policy::REASON | super::features::NO_RUNTIME
     );
     failure.count > 0 && !lacks_object && !matches!(work, Work::Volumes | Work::Address | Work::Devices)
 }
