@@ -2,9 +2,9 @@
 
 use crate::{
     plugins::{
-        claim, cluster_network_policy, default_tolerations, foreign_controllers, image_volumes, ingress,
-        limit_ranger, memory_pressure, missing_owners, pod_defaults, pod_security, priority, rollout_format,
-        run_once, runtime_class, selector, service_account, stack_images, storage_protection,
+        claim, cluster_network_policy, default_tolerations, foreign_controllers, host_devices, image_volumes,
+        ingress, limit_ranger, memory_pressure, missing_owners, pod_defaults, pod_security, priority,
+        rollout_format, run_once, runtime_class, selector, service_account, stack_images, storage_protection,
         template_warnings, tier, token,
     },
     review::Step,
@@ -40,6 +40,7 @@ pub static STEPS: &[Step] = &[
     Step::Pod("StackImages", stack_images::inherit),
     Step::Pod("RunOnce", run_once::hold_back),
     Step::Pod("LimitRanger", limit_ranger::admit),
+    Step::Pod("HostDevices", host_devices::admit),
     Step::Pod("PodSecurity", pod_security::enforce),
     Step::Pod("DefaultTolerationSeconds", default_tolerations::add),
     Step::Create("PodWarnings", pod_defaults::warn),
@@ -100,6 +101,7 @@ mod tests {
             StackImages
             RunOnce
             LimitRanger
+            HostDevices
             PodSecurity
             DefaultTolerationSeconds
             PodWarnings

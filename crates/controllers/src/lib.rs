@@ -28,6 +28,7 @@ mod failed_pods;
 mod forecast;
 mod garbage;
 mod gateway;
+mod host_device;
 pub mod incidents;
 mod ingress;
 mod job;
@@ -108,6 +109,7 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(node::NodeLeaseController),
         Box::new(node_pool::NodePoolController),
         Box::new(node_pool::PoolMemberController),
+        Box::new(host_device::HostDeviceController),
         Box::new(tier_budget::TierBudgetController),
         Box::new(disruption::DisruptionController),
         Box::new(quota::QuotaController),

@@ -6,6 +6,7 @@ pub(super) mod autoscaler;
 mod backup;
 mod event;
 mod extension;
+mod host_device;
 mod image;
 mod image_policy;
 mod ingress;
@@ -52,6 +53,7 @@ pub(crate) fn columns(kind: Kind) -> Vec<TableColumn> {
         Kind::SecretSource => secret::SOURCE_COLUMNS,
         Kind::ExternalSecret => secret::EXTERNAL_COLUMNS,
         Kind::SealedSecret => secret::SEALED_COLUMNS,
+        Kind::HostDevice => host_device::COLUMNS,
         Kind::Image => image::COLUMNS,
         Kind::ImagePolicy => image_policy::POLICY_COLUMNS,
         Kind::ScanReport => image_policy::REPORT_COLUMNS,
@@ -126,6 +128,7 @@ pub(crate) fn row(object: &Object, now: Time) -> Vec<String> {
         Object::SecretSource(source) => secret::source_row(source, now),
         Object::ExternalSecret(external) => secret::external_row(external, now),
         Object::SealedSecret(sealed) => secret::sealed_row(sealed, now),
+        Object::HostDevice(one) => host_device::row(one, now),
         Object::Image(one) => image::row(one, now),
         Object::ImagePolicy(policy) => image_policy::policy_row(policy, now),
         Object::ScanReport(report) => image_policy::report_row(report, now),

@@ -123,6 +123,11 @@ impl Subscribers {
                     );
                 }
             }
+            Kind::HostDevice if concerns_agents(event) => {
+                for notifier in self.bells.values() {
+                    notifier.notify((event.kind, (*event.key).clone()));
+                }
+            }
             Kind::ImagePolicy => self.bells.values().for_each(|notifier| notifier.ring_for_all()),
             Kind::ConfigMap
             | Kind::Secret
@@ -272,6 +277,7 @@ pub(super) fn differs(before: &Object, after: &Object) -> bool {
     !before.meta().is_same_but_for_revision(after.meta())
         || match (before, after) {
             (Object::Pod(before), Object::Pod(after)) => before.spec != after.spec,
+            (Object::HostDevice(before), Object::HostDevice(after)) => before.spec != after.spec,
             // Clients add resources, and the agent waits until the volumes that it uses are on record.
             (Object::Node(before), Object::Node(after)) => {
                 before.spec != after.spec

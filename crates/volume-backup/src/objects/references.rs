@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::document::{name, own_kind, text};
 
-/// The kinds and names of the classes that a claim, a pod or a workload names.
+/// The kinds and names of the classes and host devices that a claim, a pod or a workload names.
 pub(super) fn classes(object: &Value) -> impl Iterator<Item = (&str, &str)> {
     let spec = &object["spec"];
     let pods = [
@@ -23,7 +23,7 @@ pub(super) fn classes(object: &Value) -> impl Iterator<Item = (&str, &str)> {
         .into_iter()
         .flat_map(|claim| items(&claim["devices"]["requests"]))
         .flat_map(|request| items(&request["firstAvailable"]).chain([&request["exactly"]]));
-    pods.into_iter().chain(claims).chain(devices).flat_map(|spec| {
+    let classes = pods.into_iter().chain(claims).chain(devices).flat_map(|spec| {
         [
             ("StorageClass", "storageClassName"),
             ("VolumeAttributesClass", "volumeAttributesClassName"),
@@ -32,7 +32,21 @@ pub(super) fn classes(object: &Value) -> impl Iterator<Item = (&str, &str)> {
             ("RuntimeClass", "runtimeClassName"),
         ]
         .map(|(kind, field)| (kind, text(&spec[field])))
-    })
+    });
+    classes.chain(pods.into_iter().flat_map(host_devices))
+}
+
+fn host_devices(pod: &Value) -> impl Iterator<Item = (&str, &str)> {
+    items(&pod["containers"])
+        .chain(items(&pod["initContainers"]))
+        .filter_map(|container| container["resources"]["limits"].as_object())
+        .flat_map(serde_json::Map::keys)
+        .filter_map(|resource| {
+            Some((
+                "HostDevice",
+                resource.strip_prefix(skep_api::HostDevice::RESOURCE_PREFIX)?,
+            ))
+        })
 }
 
 /// The names of the mutating policies that match nothing but pods.

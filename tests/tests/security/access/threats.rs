@@ -44,7 +44,7 @@ no  no  yes yes | audit -n shop";
 
 /// Kinds of `skep.io` whose author decides what runs, or reaches the servers' own files.
 const FOR_ADMINISTRATORS: &str =
-    "AlertPolicy Image ImagePolicy PodSecurityConfiguration ScanReport SecretSource Upgrade";
+    "AlertPolicy HostDevice Image ImagePolicy PodSecurityConfiguration ScanReport SecretSource Upgrade";
 
 fn node_config(site: &Site) -> PathBuf {
     let node = node_credentials(site);

@@ -110,8 +110,12 @@ impl Assignments {
         let policies = state
             .objects(Kind::ImagePolicy, None)
             .map(|policy| (Kind::ImagePolicy, policy.key()));
+        let devices = state
+            .objects(Kind::HostDevice, None)
+            .map(|device| (Kind::HostDevice, device.key()));
         named
             .chain(pods)
+            .chain(devices)
             .chain(volumes)
             .chain(policies)
             .chain([node])
@@ -189,6 +193,7 @@ fn wanted<'a>(
             volume.nodes().any(|own| own == node)
                 || volume.holder().is_some_and(|claim| named.contains_key(&claim))
         }
+        Object::HostDevice(_) => older_agents::knows(state, node, Kind::HostDevice),
         Object::ImagePolicy(_) => checks_images(state, node),
         Object::Namespace(namespace)
             if namespace
