@@ -1,6 +1,6 @@
-//! `devices`: device files of the node in a container.
+//! `devices`: device files of the node, and HostDevices, in a container.
 
-use skep_api::stack::Device;
+use skep_api::{HostDevice, stack::Device};
 
 use super::{
     Service,
@@ -21,6 +21,19 @@ pub(super) fn add(service: &Service<'_>, mounts: &mut Mounts, report: &mut Repor
                 entry["permissions"].filled().unwrap_or("rwm"),
             ),
         };
+        let device = Device {
+            source: source.to_owned(),
+            target: target.to_owned(),
+            read_only: !permissions.contains('w'),
+        };
+        // The container requests it as a resource, so it needs neither a `hostPath` nor a home.
+        if source.starts_with(HostDevice::RESOURCE_PREFIX) {
+            if target != source && !target.starts_with("/dev/") {
+                report.error(&entry.at, format!("`{target}` must be a path below /dev"));
+            }
+            mounts.devices.push(device);
+            continue;
+        }
         if !(source.starts_with('/') && target.starts_with('/')) {
             report.warn(
                 &entry.at,
@@ -35,10 +48,6 @@ pub(super) fn add(service: &Service<'_>, mounts: &mut Mounts, report: &mut Repor
                 node: None,
             });
         }
-        mounts.devices.push(Device {
-            source: source.to_owned(),
-            target: target.to_owned(),
-            read_only: !permissions.contains('w'),
-        });
+        mounts.devices.push(device);
     }
 }

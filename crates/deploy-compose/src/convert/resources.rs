@@ -27,6 +27,15 @@ pub(super) fn of(service: &Node, report: &mut Report) -> Json {
     for device in reserved["devices"].items().iter().chain(service["gpus"].items()) {
         limits[GPU] = json!(gpus(device, report));
     }
+    for source in service["devices"]
+        .items()
+        .iter()
+        .map(|device| device["source"].str())
+    {
+        if source.starts_with(skep_api::HostDevice::RESOURCE_PREFIX) {
+            limits[source] = json!(1);
+        }
+    }
     for generic in reserved["generic_resources"].items() {
         let spec = &generic["discrete_resource_spec"];
         match spec["kind"].str() {
