@@ -80,7 +80,7 @@ def machines() -> list[Slice]:
 
 
 def pairs() -> list[Slice]:
-    commands = {name: f"./dev pair {name}" for name in ("volumes", "last-copy", "shutdown", "speed", "memory")}
+    commands = {name: f"./dev pair {name}" for name in ("volumes", "last-copy", "shutdown", "speed", "memory", "cable")}
     commands |= {f"failover-{number}": f"FIRST_ROUND={2 * number - 1} ROUNDS=2 ./dev pair failover" for number in (1, 2, 3)}
     return [story(f"pair-{name}", command, 18, "emulator postgresql") for name, command in commands.items()]
 

@@ -27,6 +27,7 @@ power_on() {
     -append "root=/dev/vda rw console=ttyS0 quiet mitigations=off norandmaps init_on_alloc=0 cryptomgr.notests pair.name=$1 pair.address=${address[$1]}" \
     -drive "file=$work/$1.disk,if=virtio,format=qcow2" -drive "file=$work/luggage.disk,if=virtio,format=raw,readonly=on" \
     -nic "tap,ifname=to-$1,script=no,downscript=no,model=virtio-net-pci,mac=52:54:00:00:00:0$1" \
+    -device qemu-xhci -monitor "tcp:127.0.0.1:440${address[$1]##*.},server,nowait" \
     -serial "file:$work/$1.console" -serial "file:$work/$1.output" -daemonize -pidfile "$work/$1.pid"
 }
 

@@ -260,3 +260,32 @@ async fn on_a_jetson_a_gpu_needs_the_runtime_of_nvidia() {
         .await;
     agent.stop().await;
 }
+
+#[tokio::test]
+async fn gpus_that_had_a_plugin_wait_for_it_after_a_boot() {
+    let dir = tempfile::tempdir().unwrap();
+    let runtime = std::sync::Arc::new(FakeRuntime::new(&["web:v1"]));
+    let server = FakeServer::listen(&socket(&dir));
+    let mut config = config(&dir);
+    config.gpus.declared = Some(vec!["GPU-a".to_owned()]);
+    fs::create_dir_all(&config.data_dir).unwrap();
+    fs::write(config.data_dir.join("device-plugins.txt"), "nvidia.com/gpu").unwrap();
+    let agent = Agent::start_with(config, &runtime);
+    let reports = server
+        .until("the node is reported", |reports| reports.node.is_some())
+        .await;
+    assert!(reports.node.unwrap().status.allocatable["nvidia.com/gpu"].is_zero());
+    server
+        .snapshot(&[node(), requesting("a", &json!({"nvidia.com/gpu": "1"})).into()])
+        .await;
+    server
+        .until("the pod waits", |reports| {
+            reports
+                .events
+                .iter()
+                .any(|event| event.message.contains("has not registered"))
+        })
+        .await;
+    assert!(runtime.running().is_empty());
+    agent.stop().await;
+}

@@ -59,3 +59,22 @@ fn a_bound_claim_keeps_its_volume_and_does_not_shrink() {
         spec.resources.requests[storage]: 1Gi is less than the volume's 2Gi: volumes only grow
     "#]].assert_eq(&changed(&CLAIM.replace("9Gi", "1Gi").replace("one", "two")));
 }
+
+#[test]
+fn rates_of_classes_and_host_devices_are_checked() {
+    let class = "apiVersion: storage.k8s.io/v1, kind: StorageClass, provisioner: skep.io/local, parameters";
+    let device = "apiVersion: skep.io/v1, kind: HostDevice, spec";
+    for (kind, fields, expected) in [
+        (class, "iops: '500'", "limit: loop"),
+        (class, "limit: loop, iops: '0'", "operations per second"),
+        (class, "limit: loop, throughput: '125'", "such as 125Mi"),
+        (device, "namespaces: [a]", "names no hardware"),
+        (device, "serial: A7", "spec.namespaces: is missing"),
+        (device, "usb: '403:6001'", "as `lsusb` prints them"),
+        (device, "path: /dev/../tmp/a", "a file below /dev"),
+        (device, "serial: A7, shares: 0", "from 1 to 1000"),
+    ] {
+        let errors = lines(&read(&format!("{{metadata: {{name: a}}, {kind}: {{{fields}}}}}")).unwrap_err());
+        assert!(errors.contains(expected), "{errors}");
+    }
+}

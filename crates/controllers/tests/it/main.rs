@@ -14,6 +14,7 @@ mod daemon_sets;
 mod endpoints;
 mod events;
 mod gateways;
+mod host_devices;
 mod huge_counts;
 mod invariants;
 mod job_counts;

@@ -1,6 +1,7 @@
 //! A whole site through the command line alone: backups and restores, the manual's recoveries, and drawn lives.
 
 mod apps;
+mod devices;
 mod engine;
 mod life;
 mod lists;

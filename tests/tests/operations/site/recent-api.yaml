@@ -1,4 +1,4 @@
-# The application of apps.rs, with the kinds and fields of Kubernetes 1.34 to 1.36.
+# The application of apps.rs, with the kinds and fields of Kubernetes 1.34 to 1.36, and a HostDevice.
 apiVersion: v1
 kind: Namespace
 metadata: {name: $NAME, labels: {skep.io/user-namespaces: optional}}
@@ -68,6 +68,7 @@ spec:
         - name: db
           image: $IMAGE
           command: [$PROGRAM, httpd, -f, -p, '53', -h, /etc]
+          resources: {limits: {device.skep.io/sensor: 1}}
           lifecycle: {stopSignal: SIGKILL}
           env: [{name: VERSION, valueFrom: {fileKeyRef: {volumeName: config, path: env, key: VERSION}}}]
           volumeMounts: [{name: data, mountPath: /data}]

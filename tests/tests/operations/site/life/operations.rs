@@ -129,6 +129,9 @@ impl Life {
             uses_recent_api: step.operation == Operation::InstallRecentApi,
             ..Release::default()
         };
+        if release.uses_recent_api {
+            self.name_sensor();
+        }
         // The other flavours cannot bring their own namespace.
         let flavours: &[Flavour] = if release.uses_recent_api {
             &[Flavour::Bundle, Flavour::Manifest]

@@ -38,10 +38,18 @@ impl Life {
         }
     }
 
+    /// Names the device of `recent-api.yaml`. It belongs to no application, so a restore has to bring it along.
+    pub(super) fn name_sensor(&self) {
+        self.run(
+            "skep apply -f - <<<'{apiVersion: skep.io/v1, kind: HostDevice, metadata: {name: sensor},
+            spec: {path: /dev/zero, containerPath: /dev/sensor, shares: 100, namespaces: [app*]}}'",
+        );
+    }
+
     /// Checks a serving application of `recent-api.yaml`.
     pub(super) fn check_recent_api(&self, name: &str) -> Result<(), (Promise, String)> {
         let effects = format!(
-            "[ \"$MUTATED\" = yes ]; [ $(busybox hostname) = db.example.com ]; busybox wget -qO- 127.0.0.1:53/hosts; {RESOLVE}"
+            "[ \"$MUTATED\" = yes ]; [ -c /dev/sensor ]; [ $(busybox hostname) = db.example.com ]; busybox wget -qO- 127.0.0.1:53/hosts; {RESOLVE}"
         );
         let commands = format!(
             "skep get -n {name} volumeattributesclass/{name} deviceclass/{name} resourceclaim/{name}
