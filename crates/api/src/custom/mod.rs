@@ -12,7 +12,7 @@ mod object;
 mod prune;
 mod schema;
 
-pub use bundled::{CLUSTER_POLICIES_SINCE, GATEWAYS_SINCE, METALLB_SINCE};
+pub use bundled::{CLUSTER_POLICIES_SINCE, GATEWAYS_SINCE, METALLB_SINCE, MULTUS_SINCE};
 pub use catalog::{Catalog, DEFINITIONS_MAX};
 pub(crate) use check::{check, pattern};
 pub use definition::{Definition, version_priority};

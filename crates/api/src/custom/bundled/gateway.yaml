@@ -31,7 +31,7 @@ shapes:
     namespace: *namespace
     sectionName: {<<: *section, description: Only the listener of this name.}
     port: {<<: *port, description: Only the listeners with this port.}
-- &parentRefs {type: array, maxItems: 32, description: The Gateways that the route attaches to., items: *parentRef}
+- &parentRefs {type: array, maxItems: 32, description: The Gateways or Services that the route attaches to., items: *parentRef}
 - &hostnames {type: array, maxItems: 16, description: "The hosts of the route; by default, all of its listeners.", items: *host}
 - &service
   group: {<<: *group, default: ""}
@@ -344,6 +344,13 @@ kinds:
             filters: *httpFilters
             backendRefs: {type: array, maxItems: 16, items: {<<: *backend, properties: {<<: *service, weight: *weight, filters: *httpFilters}}}
             timeouts: {type: object, description: Limits for the head of the answer; `0s` for none., properties: {request: *duration, backendRequest: *duration}}
+            retry:
+              type: object
+              description: Sends a request again after a failed connection, a backendRequest timeout, or one of these status codes.
+              properties:
+                codes: {type: array, items: {type: integer, minimum: 400, maximum: 599}}
+                attempts: {type: integer, description: The most repetitions; 1 by default.}
+                backoff: *duration
             matches:
               type: array
               maxItems: 64

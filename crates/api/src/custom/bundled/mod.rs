@@ -21,6 +21,9 @@ pub const GATEWAYS_SINCE: u32 = 10;
 /// The first format with MetalLB's kinds.
 pub const METALLB_SINCE: u32 = 11;
 
+/// The first format with Multus' kind, whose servers and agents give pods second interfaces.
+pub const MULTUS_SINCE: u32 = 22;
+
 /// The first format with ClusterNetworkPolicies.
 pub const CLUSTER_POLICIES_SINCE: u32 = 22;
 
@@ -28,6 +31,7 @@ pub const CLUSTER_POLICIES_SINCE: u32 = 22;
 const FILES: &[(u32, &str)] = &[
     (GATEWAYS_SINCE, include_str!("gateway.yaml")),
     (METALLB_SINCE, include_str!("metallb.yaml")),
+    (MULTUS_SINCE, include_str!("multus.yaml")),
     (crate::csi::SINCE, include_str!("snapshots.yaml")),
     (
         crate::secret_operators::SINCE,
