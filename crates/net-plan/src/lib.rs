@@ -1,6 +1,7 @@
 //! The network as data: which addresses, routes, packet filter rules and DNS names a node should have, computed from the
 //! cluster's objects. Pure: nothing here touches the kernel (`skep-net-kernel` does) or the network.
 
+pub mod attachment;
 pub mod balancer;
 pub mod facts;
 pub mod links;
