@@ -33,6 +33,7 @@ const WORKLOADS: Resources = &[
         "gateway.networking.k8s.io",
         "backendtlspolicies gateways grpcroutes httproutes referencegrants tcproutes tlsroutes udproutes",
     ),
+    ("k8s.cni.cncf.io", "network-attachment-definitions"),
     ("networking.k8s.io", "ingresses networkpolicies"),
     ("policy", "poddisruptionbudgets"),
     ("resource.k8s.io", "resourceclaims resourceclaimtemplates"),

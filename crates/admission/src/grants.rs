@@ -32,6 +32,8 @@ pub enum Setting {
     Sources,
     /// The networks of other stacks on which the namespace's services have names.
     Networks,
+    /// The interfaces of nodes on whose networks pods may have an interface.
+    Interfaces,
 }
 
 /// The grants of a namespace.
@@ -39,7 +41,7 @@ pub enum Setting {
 pub struct Grants<'a>(Option<&'a BTreeMap<String, String>>);
 
 impl Setting {
-    const EACH: [Self; 9] = [
+    const EACH: [Self; 10] = [
         Self::Ports,
         Self::Addresses,
         Self::Hosts,
@@ -49,6 +51,7 @@ impl Setting {
         Self::Backends,
         Self::Sources,
         Self::Networks,
+        Self::Interfaces,
     ];
 
     /// The annotation of a namespace that grants the privilege.
@@ -63,6 +66,7 @@ impl Setting {
             Self::Backends => "skep.io/allow-backends",
             Self::Sources => "skep.io/allow-sources",
             Self::Networks => skep_api::stack::ALLOW_NETWORKS,
+            Self::Interfaces => "skep.io/allow-interfaces",
         }
     }
 
@@ -75,7 +79,7 @@ impl Setting {
             }
             Self::Hosts | Self::Backends => Some(entry.starts_with("*.") && value.ends_with(&entry[1..])),
             Self::Sources => Some(ApplicationSource::is_allowed_by(entry, value)),
-            Self::Ca | Self::AcmeServers | Self::NameServers | Self::Networks => None,
+            Self::Ca | Self::AcmeServers | Self::NameServers | Self::Networks | Self::Interfaces => None,
         };
         entry == ALL || entry == value || is_within() == Some(true)
     }
@@ -100,6 +104,7 @@ impl Setting {
                 "https://git.example.com/team/",
             ),
             Self::Networks => (names::label_value(entry).is_none(), "proxy or shop_default"),
+            Self::Interfaces => (names::label_value(entry).is_none(), "eth1 or eth1.20"),
             Self::NameServers => (is_name_server(entry), "ns1.example.com or 192.0.2.1:53"),
         };
         (!is_valid && entry != ALL).then_some(example)

@@ -9,7 +9,7 @@ use skep_state::State;
 
 use crate::{
     image_policies,
-    plugins::{claim::class_of, mutual_tls},
+    plugins::{attachments, claim::class_of, mutual_tls},
 };
 
 /// Node annotation: the newest format of its agent; absent if that is the server's.
@@ -50,6 +50,7 @@ pub fn obstacle(state: &State, pod: &Pod) -> Option<String> {
     unsupported_field(state, pod)
         .map(|field| format!("{field} needs a newer agent: upgrade skep on this node"))
         .or_else(|| mutual_tls::obstacle(state, pod))
+        .or_else(|| attachments::obstacle(state, pod))
 }
 
 /// The first field of a pod that its agent would ignore. Any agent can remove a pod.

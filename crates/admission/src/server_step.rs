@@ -9,6 +9,8 @@ pub enum ServerStep {
     ManagedFields,
     /// Refuses mutual TLS for a namespace whose nodes cannot provide it.
     MutualTls,
+    /// Keeps the second interfaces of a stored pod.
+    NetworkAssignment,
     /// Keeps the digests to which image policies have pinned the tags of the stored object.
     ImagePins,
     /// Applies the Pod Security Standards to a pod that gets other images or more containers.

@@ -2,10 +2,10 @@
 
 use crate::{
     plugins::{
-        claim, cluster_network_policy, default_tolerations, foreign_controllers, host_devices, image_volumes,
-        ingress, limit_ranger, memory_pressure, missing_owners, pod_defaults, pod_security, priority,
-        rollout_format, run_once, runtime_class, selector, service_account, stack_images, storage_protection,
-        template_warnings, tier, token,
+        attachments, claim, cluster_network_policy, default_tolerations, foreign_controllers, host_devices,
+        image_volumes, ingress, limit_ranger, memory_pressure, missing_owners, pod_defaults, pod_security,
+        priority, rollout_format, run_once, runtime_class, selector, service_account, stack_images,
+        storage_protection, template_warnings, tier, token,
     },
     review::Step,
     server_step::ServerStep,
@@ -18,6 +18,7 @@ pub static STEPS: &[Step] = &[
     Step::Server(ServerStep::MutatingAdmissionWebhook),
     Step::Server(ServerStep::ManagedFields),
     Step::Server(ServerStep::MutualTls),
+    Step::Server(ServerStep::NetworkAssignment),
     Step::Server(ServerStep::ImagePins),
     Step::Server(ServerStep::PodSecurityUpdate),
     Step::Server(ServerStep::PrivilegeEscalation),
@@ -39,6 +40,7 @@ pub static STEPS: &[Step] = &[
     Step::Pod("ImageVolumes", image_volumes::mount_claims),
     Step::Pod("StackImages", stack_images::inherit),
     Step::Pod("RunOnce", run_once::hold_back),
+    Step::Pod("NetworkAttachments/hold", attachments::hold_back),
     Step::Pod("LimitRanger", limit_ranger::admit),
     Step::Pod("HostDevices", host_devices::admit),
     Step::Pod("PodSecurity", pod_security::enforce),
@@ -53,6 +55,7 @@ pub static STEPS: &[Step] = &[
     Step::Check("PersistentVolumeClaimResize", claim::check),
     Step::Check("TemplateWarnings", template_warnings::check),
     Step::Check("MissingOwners", missing_owners::check),
+    Step::Check("NetworkAttachments", attachments::check),
     Step::Create("SelectorOverlap", selector::warn),
     Step::Server(ServerStep::ObjectIdentity),
     Step::Server(ServerStep::PodSecurityAudit),
@@ -79,6 +82,7 @@ mod tests {
             MutatingAdmissionWebhook
             ManagedFields
             MutualTls
+            NetworkAssignment
             ImagePins
             PodSecurityUpdate
             PrivilegeEscalation
@@ -100,6 +104,7 @@ mod tests {
             ImageVolumes
             StackImages
             RunOnce
+            NetworkAttachments/hold
             LimitRanger
             HostDevices
             PodSecurity
@@ -114,6 +119,7 @@ mod tests {
             PersistentVolumeClaimResize
             TemplateWarnings
             MissingOwners
+            NetworkAttachments
             SelectorOverlap
             ObjectIdentity
             PodSecurityAudit

@@ -9,6 +9,7 @@ mod adoption;
 mod allocation;
 mod allowance;
 mod application;
+mod attachment;
 pub mod autoscaler;
 pub mod certificates;
 mod controller;
@@ -133,6 +134,7 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(ingress::IngressController),
         Box::new(ingress::IngressClassController),
         Box::new(gateway::GatewayController),
+        Box::new(attachment::AttachmentController),
         Box::new(certificates::AnnotatedController(Kind::Ingress)),
         Box::new(certificates::AnnotatedController(
             skep_net_gateway::GatewayKind::Gateway.kind(),

@@ -10,6 +10,7 @@ use skep_state::{Change, State};
 
 use crate::{
     Replicated,
+    attachment::has_networks,
     pods::{is_active, replaced_until},
     storage::holds_image_volume,
 };
@@ -30,6 +31,10 @@ pub enum Replacement {
 
 /// The replica set that can replace the pod; `None` if the pod is not serving or has no replica set.
 pub fn replaceable<'a>(state: &'a State, pod: &Pod) -> Option<Replicated<'a>> {
+    // A replacement takes over the addresses of second interfaces, once the pod has ended.
+    if has_networks(pod) {
+        return None;
+    }
     let serves = pod.is_ready() && !pod.metadata.is_deleting();
     // A replacement would write to the same volume at the same time.
     let mut claims = pod

@@ -3,9 +3,11 @@
 use skep_admission::privileges;
 use skep_state::State;
 
-use crate::gateway;
+use crate::{attachment, gateway};
 
 /// One line for each object with a privilege that its namespace does not grant, or that is not served as it is written.
 pub fn status_warnings(state: &State) -> Vec<String> {
-    privileges::warnings(state, gateway::warnings(state))
+    let mut lines = gateway::warnings(state);
+    lines.extend(attachment::warnings(state));
+    privileges::warnings(state, lines)
 }

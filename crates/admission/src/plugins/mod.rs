@@ -1,6 +1,7 @@
 //! The rules behind the steps, one file for each subject. Stated fields win over defaults, and every rule is idempotent.
 
 mod apparmor;
+pub mod attachments;
 pub mod claim;
 pub(crate) mod cluster_network_policy;
 pub(crate) mod default_tolerations;

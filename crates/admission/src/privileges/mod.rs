@@ -3,6 +3,7 @@
 //! A write may add a privilege if its author is an administrator, or if an annotation of the namespace grants it. An object keeps
 //! the privileges that it has, whoever updates it; [`warnings()`] names those that no annotation covers.
 
+mod attachment;
 mod backends;
 mod certificates;
 mod gateway;
@@ -17,6 +18,7 @@ use std::{
 };
 
 use skep_api::{ApplicationSource, FieldError, Kind, Object, Reason};
+use skep_net_plan::attachment::definition_kind;
 use skep_state::State;
 
 use self::hosts::Hosts;
@@ -24,7 +26,7 @@ pub use self::warnings::warnings;
 use crate::grants::{self, Grants, Setting};
 
 /// The kinds that have privileges, or grant them.
-pub fn kinds() -> [Kind; 7] {
+pub fn kinds() -> [Kind; 8] {
     let gateway = skep_net_gateway::GatewayKind::Gateway.kind();
     [
         Kind::Service,
@@ -34,6 +36,7 @@ pub fn kinds() -> [Kind; 7] {
         Kind::Application,
         Kind::Namespace,
         gateway,
+        definition_kind(),
     ]
 }
 
@@ -177,6 +180,7 @@ fn ungranted(state: &State, hosts: &Hosts<'_>, object: &Object) -> Vec<Privilege
                 },
             ))
         }
+        Object::Custom(_) if object.kind() == definition_kind() => vec![attachment::privilege(object)],
         Object::Custom(_) => gateway::privileges(state, hosts, object),
         _ => Vec::new(),
     };

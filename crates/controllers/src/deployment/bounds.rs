@@ -1,6 +1,7 @@
 //! Limits on missing and additional pods during a rollout.
 
 use skep_api::{Deployment, DeploymentStrategyType, RollingUpdateDeployment};
+use skep_net_plan::attachment::Selection;
 
 /// The limits of a rollout in pods.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,7 +27,14 @@ impl Bounds {
         let rolling = spec.strategy.rolling_update.as_ref().unwrap_or(&default);
         let size = spec.replicas.unsigned_abs();
         let pods = |count: Option<u32>| i32::try_from(count.unwrap_or(0)).unwrap_or(i32::MAX);
-        let surge = pods(rolling.max_surge.scaled(size, true));
+        // A new pod takes over the second interfaces of an old one, which has to end first, unless the author forbids any gap.
+        let stops_first =
+            Selection::is_in(&spec.template.metadata) && pods(rolling.max_unavailable.scaled(size, true)) > 0;
+        let surge = if stops_first {
+            0
+        } else {
+            pods(rolling.max_surge.scaled(size, true))
+        };
         let unavailable = pods(rolling.max_unavailable.scaled(size, false));
         let unavailable = if surge == 0 && unavailable == 0 {
             1

@@ -75,6 +75,9 @@ pub(super) fn check<'a>(state: &'a State, pod: &Pod, now: Time) -> Result<Replic
             duration::human(SETTLED)
         ));
     }
+    if crate::attachment::has_networks(pod) {
+        return Err("its second interface cannot be on two nodes at once".to_owned());
+    }
     let set = replaceable(state, pod).ok_or("its replica set is gone, or is to have no pods")?;
     at_rest(state, &set, now)?;
     within_budget(state, pod)?;

@@ -13,7 +13,7 @@ use super::limits;
 use crate::agent_registry::Merge;
 
 /// The conditions that a report replaces, or removes by leaving them out.
-const REPORTED: [&str; 9] = [
+const REPORTED: [&str; 10] = [
     "PodReadyToStartContainers",
     Pod::ALL_CONTAINERS_RESTARTING,
     "Initialized",
@@ -23,6 +23,7 @@ const REPORTED: [&str; 9] = [
     Pod::RESIZE_IN_PROGRESS,
     Pod::OVERDUE,
     skep_api::stack::IMAGE_VOLUMES,
+    skep_net_plan::attachment::ATTACHED,
 ];
 
 /// The change for a report about a pod; `None` if the pod is gone. Adds the size of the status to `bytes`, those of the message.

@@ -2,7 +2,10 @@
 
 use serde_json::Value;
 use skep_access::Caller;
-use skep_admission::{Operation, Review, STEPS, ServerStep, Step, plugins::mutual_tls};
+use skep_admission::{
+    Operation, Review, STEPS, ServerStep, Step,
+    plugins::{attachments, mutual_tls},
+};
 use skep_api::{
     Kind, Object,
     admit::Validation,
@@ -98,6 +101,8 @@ impl<'a> Admission<'a> {
             ServerStep::ManagedFields => new.meta_mut().managed_fields = std::mem::take(&mut self.managers),
             ServerStep::MutualTls => mutual_tls::check_namespace(state, new)
                 .map_err(|why| Failure::Forbidden(Kind::Namespace, new.key(), why))?,
+            ServerStep::NetworkAssignment => attachments::keep_assignment(live, new)
+                .map_err(|why| Failure::Forbidden(Kind::Pod, new.key(), why))?,
             ServerStep::ImagePins => image_policy::keep_pins(state, live, new),
             ServerStep::PodSecurityUpdate => {
                 return pod_security::check_update(state, caller, live, new).map(Vec::from_iter);
