@@ -22,6 +22,9 @@ pub enum Error {
     /// Another program owns an object of this name.
     #[error("{0} belongs to another program: remove it")]
     Occupied(String),
+    /// The node's interface for a second interface is missing or down.
+    #[error("the node has no {0} that is up: bring it up, or choose other nodes with nodeSelector")]
+    NoMaster(String),
     /// The kernel has refused a change.
     #[error("cannot {doing}")]
     Kernel {

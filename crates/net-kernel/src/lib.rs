@@ -4,6 +4,7 @@
 pub mod arp;
 mod connections;
 mod dataplane;
+mod dhcp_socket;
 mod echo;
 mod error;
 mod events;
@@ -27,10 +28,12 @@ mod tag;
 
 pub use connections::{Conntrack, Translated};
 pub use dataplane::{Dataplane, Interface, NodeNetwork, Notice, PrivateKey, Stale};
+pub use dhcp_socket::DhcpSocket;
 pub use echo::Echoes;
 pub use error::Error;
 pub use filter::missing_features;
 pub use kernel::Kernel;
+pub use links::second::{SecondInterface, SecondLink};
 pub use memory::Memory;
 pub use namespace::Namespace;
 pub use sockets::{Sockets, tcp_socket};

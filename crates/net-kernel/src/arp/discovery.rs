@@ -109,7 +109,7 @@ pub(super) fn decode(frame: &[u8]) -> Option<Packet> {
 }
 
 /// The internet checksum (RFC 1071) of an even number of bytes.
-fn checksum(bytes: &[u8]) -> u16 {
+pub(crate) fn checksum(bytes: &[u8]) -> u16 {
     let words = bytes.as_chunks().0.iter().map(|word| u16::from_be_bytes(*word));
     !words.fold(0, |sum: u16, word| {
         let (sum, carry) = sum.overflowing_add(word);

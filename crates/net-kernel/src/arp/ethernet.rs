@@ -47,6 +47,18 @@ impl Ethernet {
         }))
     }
 
+    /// The interface of this name in the network namespace of the calling thread, without an address.
+    pub(crate) fn named(name: &str) -> io::Result<Self> {
+        let all: Vec<InterfaceAddress> = getifaddrs()?.collect();
+        let link = link_of(&all, name).ok_or(io::ErrorKind::NotFound)?;
+        let mac = link.addr().ok_or(io::ErrorKind::Unsupported)?;
+        Ok(Self {
+            link,
+            mac,
+            address: Ipv4Addr::UNSPECIFIED.into(),
+        })
+    }
+
     /// The index of the interface.
     pub fn index(&self) -> usize {
         self.link.ifindex()

@@ -9,3 +9,4 @@ mod socket;
 pub use ethernet::{Ethernet, connected_subnets, gateways};
 pub use packet::{Operation, Packet};
 pub use socket::Arp;
+pub(crate) use {discovery::checksum, socket::packet_socket};

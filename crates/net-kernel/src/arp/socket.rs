@@ -9,7 +9,7 @@ use std::{
 
 use nix::sys::socket::bind;
 use skep_net_plan::IpFamily;
-use socket2::{Domain, Protocol, Socket, Type};
+use socket2::{Domain, Protocol, SockFilter, Socket, Type};
 use tokio::net::UdpSocket;
 
 use super::{Ethernet, Packet, discovery};
@@ -35,22 +35,11 @@ impl Arp {
     /// # Errors
     /// The kernel refuses the socket.
     pub fn open(ethernet: Ethernet, family: IpFamily) -> Result<Self, Error> {
-        let open = || {
-            let kind = if family == IpFamily::IPv4 {
-                libc::ETH_P_ARP
-            } else {
-                libc::ETH_P_IPV6
-            };
-            let protocol = i32::from((kind as u16).to_be());
-            let socket = Socket::new(Domain::PACKET, Type::RAW, Some(Protocol::from(protocol)))?;
-            if family == IpFamily::IPv6 {
-                socket.attach_filter(&discovery::FILTER)?;
-            }
-            socket.set_nonblocking(true)?;
-            bind(socket.as_raw_fd(), &ethernet.link)?;
-            UdpSocket::from_std(StdSocket::from(socket))
+        let socket = match family {
+            IpFamily::IPv4 => packet_socket(&ethernet, libc::ETH_P_ARP, &[]),
+            IpFamily::IPv6 => packet_socket(&ethernet, libc::ETH_P_IPV6, &discovery::FILTER),
         };
-        let socket = open().doing("open a socket for ARP")?;
+        let socket = socket.doing("open a socket for ARP")?;
         Ok(Self {
             socket,
             groups: BTreeMap::new(),
@@ -94,8 +83,25 @@ impl Arp {
         }
     }
 
+    /// As [`Self::send`], for a socket that was just opened: the runtime does not know yet that it is writable.
+    pub async fn send_when_ready(&self, packet: &Packet) {
+        drop(self.socket.send(&packet.encode()).await);
+    }
+
     /// Sends a packet. One that the interface does not take is lost, as on any network.
     pub fn send(&self, packet: &Packet) {
         drop(self.socket.try_send(&packet.encode()));
     }
+}
+
+/// A socket for the Ethernet frames of one EtherType that pass a classic BPF program, if there is one.
+pub(crate) fn packet_socket(ethernet: &Ethernet, kind: i32, filter: &[SockFilter]) -> io::Result<UdpSocket> {
+    let protocol = i32::from((kind as u16).to_be());
+    let socket = Socket::new(Domain::PACKET, Type::RAW, Some(Protocol::from(protocol)))?;
+    if !filter.is_empty() {
+        socket.attach_filter(filter)?;
+    }
+    socket.set_nonblocking(true)?;
+    bind(socket.as_raw_fd(), &ethernet.link)?;
+    UdpSocket::from_std(StdSocket::from(socket))
 }

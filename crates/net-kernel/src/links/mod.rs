@@ -10,6 +10,7 @@ pub(crate) mod pods;
 mod requests;
 pub(crate) mod returned_blocks;
 mod routes;
+pub(crate) mod second;
 mod support;
 mod uplink;
 pub(crate) mod wireguard;

@@ -25,7 +25,7 @@ use crate::{
     settings,
 };
 
-const INSIDE: &str = "eth0";
+pub(super) const INSIDE: &str = "eth0";
 /// The alias of `eth0`, set last: the gate waits for it.
 const READY: &str = "connected by skep";
 /// The MAC address of all interfaces on the node; each has only its pod as a neighbour.
@@ -243,7 +243,7 @@ fn route_from_pod(messages: &mut Messages, address: IpAddr, eth0: u32) {
     set_route(messages, &default_route(address, eth0));
 }
 
-fn default_route(pod: IpAddr, eth0: u32) -> Route {
+pub(super) fn default_route(pod: IpAddr, eth0: u32) -> Route {
     let address = if pod.is_ipv4() {
         [0_u8; 4].into()
     } else {

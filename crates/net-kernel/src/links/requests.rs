@@ -5,7 +5,10 @@ use std::{
     os::fd::{AsRawFd, BorrowedFd},
 };
 
-use skep_net_plan::links::Mac;
+use skep_net_plan::{
+    attachment::{Address, LinkKind, Range},
+    links::Mac,
+};
 
 use super::{Kind, bytes, family, host};
 use crate::netlink::{Attributes, CREATE, EXCLUSIVE, Messages, REPLACE};
@@ -25,6 +28,7 @@ mod attribute {
     pub(super) const ADDRESS: u16 = 1;
     pub(super) const NAME: u16 = 3;
     pub(super) const MTU: u16 = 4;
+    pub(super) const PARENT: u16 = 5;
     pub(super) const INFO: u16 = 18;
     pub(super) const INFO_KIND: u16 = 1;
     pub(super) const INFO_DATA: u16 = 2;
@@ -63,6 +67,29 @@ impl NewLink<'_> {
             attributes.nest(attribute::INFO, |info| {
                 info.text(attribute::INFO_KIND, kind.name());
                 info.nest(attribute::INFO_DATA, settings);
+            });
+        })
+    }
+
+    /// An interface on top of another one, which may stay in another namespace.
+    pub(super) fn child(&self, kind: LinkKind, parent: u32, namespace: BorrowedFd<'_>) -> Messages {
+        const MODE_OR_TAG: u16 = 1;
+        const IPVLAN_L2: u16 = 0;
+        Messages::one(NEW_LINK, CREATE | EXCLUSIVE, &link(0, 0), |attributes| {
+            attributes.text(attribute::NAME, self.name);
+            attributes.number(attribute::MTU, self.mtu);
+            if kind.has_own_mac() {
+                attributes.put(attribute::ADDRESS, &self.mac);
+            }
+            attributes.number(attribute::PARENT, parent);
+            attributes.number(attribute::NAMESPACE, namespace.as_raw_fd() as u32);
+            attributes.nest(attribute::INFO, |info| {
+                info.text(attribute::INFO_KIND, kind.name());
+                info.nest(attribute::INFO_DATA, |settings| match kind {
+                    LinkKind::Macvlan(mode) => settings.number(MODE_OR_TAG, mode as u32),
+                    LinkKind::Ipvlan => settings.put(MODE_OR_TAG, &IPVLAN_L2.to_ne_bytes()),
+                    LinkKind::Vlan(tag) => settings.put(MODE_OR_TAG, &tag.to_ne_bytes()),
+                });
             });
         })
     }
@@ -187,6 +214,38 @@ pub(crate) fn set_address(messages: &mut Messages, device: u32, address: IpAddr,
 
 pub(super) fn unset_address(messages: &mut Messages, device: u32, address: IpAddr) {
     change_address(messages, REMOVE_ADDRESS, 0, device, (address, 0));
+}
+
+/// Adds or renews an address with its subnet. The kernel removes it after these seconds, unless they are `u32::MAX`.
+pub(super) fn set_subnet_address(messages: &mut Messages, device: u32, address: Address, seconds: u32) {
+    let Address { ip, prefix } = address;
+    let [a, b, c, d] = device.to_ne_bytes();
+    let no_check = if ip.is_ipv6() { libc::IFA_F_NODAD as u8 } else { 0 };
+    let fixed = [family(ip), prefix, no_check, libc::RT_SCOPE_UNIVERSE, a, b, c, d];
+    messages.add(NEW_ADDRESS, CREATE | REPLACE, &fixed, |attributes| {
+        attributes.put(libc::IFA_LOCAL, &bytes(ip));
+        attributes.put(libc::IFA_ADDRESS, &bytes(ip));
+        attributes.put(
+            libc::IFA_CACHEINFO,
+            &[seconds, seconds, 0, 0].map(u32::to_ne_bytes).concat(),
+        );
+        if ip.is_ipv4() && prefix < 31 {
+            attributes.put(libc::IFA_BROADCAST, &bytes(Range::end_of(address.subnet())));
+        }
+    });
+}
+
+/// Removes an IPv4 address, whatever its prefix length.
+pub(super) fn unset_subnet_address(device: u32, address: IpAddr) -> Messages {
+    let [a, b, c, d] = device.to_ne_bytes();
+    Messages::one(
+        REMOVE_ADDRESS,
+        0,
+        &[family(address), 0, 0, 0, a, b, c, d],
+        |attributes| {
+            attributes.put(libc::IFA_LOCAL, &bytes(address));
+        },
+    )
 }
 
 fn change_address(

@@ -55,10 +55,23 @@ impl Route {
             is_fallback: fixed[4] == libc::RT_TABLE_DEFAULT,
         })
     }
+
+    fn table(&self) -> u8 {
+        if self.is_fallback {
+            libc::RT_TABLE_DEFAULT
+        } else {
+            libc::RT_TABLE_MAIN
+        }
+    }
 }
 
 pub(crate) fn set_route(messages: &mut Messages, route: &Route) {
-    change(messages, NEW_ROUTE, CREATE | REPLACE, route);
+    set_route_in(messages, route.table(), route);
+}
+
+/// As [`set_route`], in a table that a routing rule selects.
+pub(super) fn set_route_in(messages: &mut Messages, table: u8, route: &Route) {
+    change(messages, NEW_ROUTE, CREATE | REPLACE, table, route);
 }
 
 /// Delivers packets for an address to local sockets. No interface lists it, so programs do not take it for their own.
@@ -80,7 +93,7 @@ pub(super) fn set_local_route(messages: &mut Messages, address: IpAddr) {
 
 pub(crate) fn unset_route(socket: &mut Socket, route: &Route) -> Result<(), NetlinkError> {
     let mut messages = Messages::default();
-    change(&mut messages, REMOVE_ROUTE, 0, route);
+    change(&mut messages, REMOVE_ROUTE, 0, route.table(), route);
     ignore_not_found(socket.execute(messages))
 }
 
@@ -94,6 +107,19 @@ pub(crate) fn with_metric(socket: &mut Socket, metric: u32) -> Result<Vec<Route>
     let mut routes = all(socket)?;
     routes.retain(|route| route.metric == metric);
     Ok(routes)
+}
+
+/// The output interface of the best default route, IPv4 first.
+pub(super) fn default_device(socket: &mut Socket) -> Result<Option<u32>, NetlinkError> {
+    let read = |body: &[u8]| {
+        let (fixed, attributes) = body.split_at_checked(12)?;
+        let is_default = fixed[1] == 0 && fixed[4] == libc::RT_TABLE_MAIN && fixed[7] == libc::RTN_UNICAST;
+        find(attributes, libc::RTA_OIF)
+            .and_then(u32_of)
+            .filter(|_| is_default)
+    };
+    let devices = socket.request(|| Messages::one(GET_ROUTE, DUMP, &[0; 12], |_| {}), read)?;
+    Ok(devices.first().copied())
 }
 
 /// The output interface for an address.
@@ -110,17 +136,13 @@ pub(crate) fn device_to(socket: &mut Socket, to: IpAddr) -> Result<Option<u32>, 
     Ok(socket.request(query, read)?.pop())
 }
 
-fn change(messages: &mut Messages, kind: u16, flags: u16, route: &Route) {
+fn change(messages: &mut Messages, kind: u16, flags: u16, table: u8, route: &Route) {
     let (scope, kind_of_route) = match (route.device, route.via) {
         (None, _) => (libc::RT_SCOPE_UNIVERSE, libc::RTN_UNREACHABLE),
         (_, None) => (libc::RT_SCOPE_LINK, libc::RTN_UNICAST),
         _ => (libc::RT_SCOPE_UNIVERSE, libc::RTN_UNICAST),
     };
-    let table = if route.is_fallback {
-        libc::RT_TABLE_DEFAULT
-    } else {
-        libc::RT_TABLE_MAIN
-    };
+
     let mut fixed = [0; 12];
     fixed[0] = family(route.to.address);
     fixed[1] = route.to.prefix;
