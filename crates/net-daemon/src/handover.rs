@@ -28,7 +28,7 @@ use serde::{Deserialize, Serialize};
 use skep_sys::file::{self, Durability};
 
 use crate::{
-    Certificate, DnsClient, MeshPod,
+    AttachedPod, Certificate, DnsClient, MeshPod,
     sockets::{GROUP_MAX, Group},
 };
 
@@ -44,6 +44,7 @@ pub(crate) struct HandoverState {
     #[serde(rename = "askers")]
     pub(crate) dns_clients: Vec<DnsClient>,
     pub(crate) pods: Vec<MeshPod>,
+    pub(crate) attached: Vec<AttachedPod>,
     /// The gateway of the node's own proxy, if it has one.
     pub(crate) node_proxy: Option<IpAddr>,
     pub(crate) certificates: Vec<Certificate>,

@@ -1,13 +1,17 @@
 //! The messages between an agent and its netd: one JSON document a line. Both are of one release.
 //!
-//! [`DnsClient`], [`MeshPod`] and [`Certificate`] are also handed from one release to another: a new field needs a default.
+//! [`DnsClient`], [`MeshPod`], [`AttachedPod`] and [`Certificate`] are also handed from one release to another: a new field needs a default.
 
 use std::{net::IpAddr, time::Duration};
 
 use serde::{Deserialize, Serialize};
 use skep_api::{AddressPool, Object, Service};
 use skep_net_dns::DomainServers;
-use skep_net_plan::{facts::Facts, settings::Settings};
+use skep_net_plan::{
+    attachment::{Attachment, InterfaceStatus},
+    facts::Facts,
+    settings::Settings,
+};
 use skep_pki::{Bundle, KeyPairFile, TrustError, WorkloadTls};
 use skep_proto::PodUsage;
 
@@ -61,6 +65,8 @@ pub enum Call {
     Answer(DnsClient),
     /// Diverts the connections of a pod to a proxy while its namespace is labelled.
     Protect(MeshPod),
+    /// Keeps the second interfaces of a pod, and reports them by [`Report::Attached`].
+    Attach(AttachedPod),
     /// Starts the proxy of the node's own processes, and answers with its port on loopback.
     NodeProxy {
         /// The node's address in the pod CIDR.
@@ -114,6 +120,20 @@ pub struct MeshPod {
     pub ports: Vec<i32>,
 }
 
+/// A connected pod with second interfaces.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct AttachedPod {
+    /// Its uid.
+    pub uid: String,
+    /// The owner of its network namespace.
+    pub process: Process,
+    /// The interfaces that the leader has assigned.
+    pub attachments: Vec<Attachment>,
+}
+
+/// All second interfaces of a pod, or the first failure in words.
+pub type AttachmentState = Result<Vec<InterfaceStatus>, String>;
+
 /// The credentials of an identity, in PEM.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Certificate {
@@ -160,6 +180,8 @@ pub enum Report {
     Identities(Vec<String>),
     /// All addresses that the node announces.
     Announced(Vec<IpAddr>),
+    /// The second interfaces of the pod with this uid and process have changed.
+    Attached(String, Process, AttachmentState),
     /// The counted traffic of a pod: uid and flows.
     Flows(#[serde(with = "protobuf")] Box<PodUsage>),
     /// Something for the cluster's events.

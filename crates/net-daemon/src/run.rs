@@ -25,6 +25,7 @@ use tokio::{
 
 use crate::{
     Call, Config, NetdCommand, Report,
+    attachments::Attachments,
     balancer::Balancer,
     handover::{self, HandoverListener, HandoverState, Takeover},
     line,
@@ -55,6 +56,7 @@ struct Services {
     node: Arc<Node>,
     names: Names,
     mesh: Mesh,
+    attachments: Attachments,
     balancer: Balancer,
 }
 
@@ -111,6 +113,7 @@ impl Services {
         Self {
             names: Names::new(Arc::clone(&node), config.domains),
             mesh: Mesh::new(Arc::clone(&node)),
+            attachments: Attachments::new(Arc::clone(&node)),
             balancer: Balancer::new(Arc::clone(&node)),
             node,
         }
@@ -158,7 +161,12 @@ impl Services {
         let own = handover_state
             .node_proxy
             .map(|gateway| Call::NodeProxy { gateway, port: 0 });
-        let calls = dns_clients.chain(pods).chain(own).map(|call| self.call(call));
+        let attached = handover_state.attached.into_iter().map(Call::Attach);
+        let calls = dns_clients
+            .chain(pods)
+            .chain(attached)
+            .chain(own)
+            .map(|call| self.call(call));
         for error in join_all(calls).await.into_iter().filter_map(Result::err) {
             tracing::warn!(error, "cannot take over a pod from the previous netd");
         }
@@ -191,6 +199,7 @@ impl Services {
                 _ = prune.tick() => {
                     self.names.prune();
                     self.mesh.prune();
+                    self.attachments.prune();
                     self.node.sockets.prune();
                     let intervals = 1 + self.mesh.pod_count() / PODS_PER_PRUNE;
                     prune.reset_after(PRUNE_EVERY * intervals as u32);
@@ -242,6 +251,7 @@ impl Services {
             NetdCommand::Leave(uid) => {
                 self.names.end(&uid);
                 self.mesh.leave(&uid);
+                self.attachments.leave(&uid);
             }
             NetdCommand::Allowed(number) => self.names.allowed(number),
         }
@@ -251,6 +261,7 @@ impl Services {
         let done = match call {
             Call::Answer(dns_client) => return self.names.serve(dns_client).await.map(|()| 0),
             Call::Protect(pod) => self.mesh.enter(pod).await.map(|()| 0),
+            Call::Attach(pod) => self.attachments.enter(pod).map(|()| 0).map_err(Into::into),
             Call::NodeProxy { gateway, port } => self.mesh.start_node_proxy(gateway, port),
         };
         done.map_err(|error| with_causes(&error))
@@ -273,6 +284,7 @@ impl Services {
             dns_clients: self.names.dns_clients(),
             is_ready: self.node.state().is_ready(),
             announced: self.balancer.announced(),
+            attached: self.attachments.pods(),
             ..self.mesh.handover_state()
         };
         let sockets = self.node.sockets.all();
@@ -285,6 +297,7 @@ impl Services {
     async fn drain(&self) {
         self.names.stop_listening();
         self.mesh.stop_listening();
+        self.attachments.stop();
         let replaced = Instant::now();
         loop {
             sleep(DRAIN_EVERY).await;

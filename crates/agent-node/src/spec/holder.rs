@@ -35,6 +35,16 @@ pub fn holder(pod: &Pod, inputs: &Inputs<'_>) -> Result<ContainerSpec, SpecError
         log_bytes_max: HOLDER_LOG_BYTES,
         ..ContainerSpec::default()
     };
+    if pod
+        .metadata
+        .annotations
+        .contains_key(skep_net_plan::attachment::ASSIGNMENT)
+    {
+        // A new network namespace inherits the node's setting, and would route between the pod's interfaces.
+        spec.sysctls
+            .entry("net.ipv4.ip_forward".to_owned())
+            .or_insert_with(|| "0".to_owned());
+    }
     network::apply(&mut spec, pod, &inputs)?;
     Ok(spec)
 }

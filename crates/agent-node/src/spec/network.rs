@@ -113,13 +113,17 @@ fn ports(pod: &Pod) -> Vec<PortMapping> {
         .collect()
 }
 
-/// True for pods whose containers share namespaces.
+/// True for pods whose containers share namespaces, or whose second interfaces have to outlast a container.
 pub fn needs_holder(pod: &Pod) -> bool {
     let changes_network = |container: &Container| {
         let context = container.security_context.as_deref();
         context.is_some_and(|context| context.privileged == Some(true) || may_change_network(context))
     };
     pod.spec.lasting_containers().count() > 1
+        || pod
+            .metadata
+            .annotations
+            .contains_key(skep_net_plan::attachment::ASSIGNMENT)
         || (!pod.spec.host_network && pod.spec.init_containers.iter().any(changes_network))
 }
 

@@ -182,8 +182,12 @@ impl Network {
             self.netd.serve(member).await?;
         }
         match self.attach(member).await {
-            Ok(()) if answers_inside => Ok(()),
-            Ok(()) => self.netd.serve(member).await,
+            Ok(()) => {
+                if !answers_inside {
+                    self.netd.serve(member).await?;
+                }
+                self.netd.attach(member).await
+            }
             // The engine reports the process's exit to the waiting worker.
             Err(skep_net_kernel::Error::Gone(_)) => Ok(()),
             Err(error) => {

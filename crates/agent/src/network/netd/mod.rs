@@ -3,6 +3,7 @@
 //! [`Netd`] records what that process has to do, so that [`supervise`] can start one when it is first needed, and again after a
 //! crash.
 
+mod attachments;
 mod certificates;
 mod process;
 mod supervisor;
@@ -14,8 +15,8 @@ use skep_api::{
     Kind, Object, ObjectKey, Pod, PrimaryFamily,
     stack::{NetworkOptions, STACK},
 };
-use skep_net_daemon::{Call, DnsClient, MeshPod, NetdCommand, Process, line};
-use skep_net_plan::Planner;
+use skep_net_daemon::{AttachedPod, Call, DnsClient, MeshPod, NetdCommand, Process, line};
+use skep_net_plan::{Planner, attachment::Assignment};
 use skep_proto::Flow;
 use skep_sys::Locked;
 use tokio::{
@@ -23,7 +24,7 @@ use tokio::{
     time::timeout,
 };
 
-use self::certificates::Certificates;
+use self::{attachments::Attachments, certificates::Certificates};
 pub(crate) use self::{
     certificates::renew_certificates,
     supervisor::{Handles, supervise},
@@ -42,6 +43,7 @@ pub(crate) struct Netd {
     /// The process is needed, or the facts for it are complete.
     wake: Notify,
     certificates: Certificates,
+    pub(crate) attachments: Attachments,
 }
 
 #[derive(Default)]
@@ -72,6 +74,7 @@ impl Netd {
             state: Mutex::new(state),
             wake: Notify::new(),
             certificates: Certificates::default(),
+            attachments: Attachments::default(),
         }
     }
 
@@ -175,6 +178,23 @@ impl Netd {
         self.call(Call::Protect(pod)).await.map(drop)
     }
 
+    /// Has netd keep the second interfaces of a connected pod. [`Attachments::wait`] returns the outcome.
+    pub(super) async fn attach(&self, member: &Member) -> Result<(), String> {
+        let Some(Assignment::Interfaces(attachments)) = Assignment::of(&member.pod) else {
+            return Ok(());
+        };
+        let Some(process) = Process::of(member.interface.pid) else {
+            return Ok(());
+        };
+        let pod = AttachedPod {
+            uid: member.pod.metadata.uid.clone(),
+            process,
+            attachments,
+        };
+        self.attachments.enter(&pod);
+        self.call(Call::Attach(pod)).await.map(drop)
+    }
+
     /// Starts the proxy of the node's processes, and returns its port on loopback.
     pub(super) async fn start_node_proxy(&self) -> Result<u16, String> {
         let gateway = self.gateway()?;
@@ -184,6 +204,7 @@ impl Netd {
     }
 
     pub(super) fn leave(&self, uid: &str) {
+        self.attachments.leave(uid);
         let mut state = self.state.locked();
         state.dns_clients.remove(uid);
         state.pods.remove(uid);
@@ -245,11 +266,12 @@ impl State {
     }
 
     /// Repeats all calls for a new process. Those that nobody waits for have the number 0.
-    fn send_calls(&self) {
+    fn send_calls(&self, attached: Vec<AttachedPod>) {
         let dns_clients = self.dns_clients.values().cloned().map(Call::Answer);
         let pods = self.pods.values().cloned().map(Call::Protect);
         let done = dns_clients
             .chain(pods)
+            .chain(attached.into_iter().map(Call::Attach))
             .chain(self.node_proxy.clone())
             .map(|call| (0, call));
         let waiting = self

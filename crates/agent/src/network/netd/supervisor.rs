@@ -108,7 +108,7 @@ impl Supervisor<'_> {
         }
         state.send_facts(&planner);
         state.send(&NetdCommand::Begin);
-        state.send_calls();
+        state.send_calls(self.netd.attachments.pods());
         Ok(Some(running))
     }
 
@@ -194,6 +194,7 @@ impl Supervisor<'_> {
                     number
                 });
             }
+            Report::Attached(uid, process, state) => self.netd.attachments.record(&uid, process, state),
             Report::Identities(ids) => self.netd.certificates.want(&ids),
             Report::Announced(addresses) => {
                 let addresses = addresses.iter().map(ToString::to_string);

@@ -1,6 +1,7 @@
 //! Takes the pod's address.
 
 use skep_agent_node::{Bridge, PodEvent, clock};
+use skep_net_plan::attachment::Assignment;
 
 use super::Worker;
 use crate::pods::lifecycle::{Address, Failure, Work};
@@ -11,6 +12,10 @@ impl Worker {
     /// True if the pod has an address now.
     pub(super) fn take_address(&mut self) -> bool {
         let pod = &self.desired.pod;
+        if let Some(Assignment::Waiting(why)) = Assignment::of(pod) {
+            self.await_address("WaitingForNetwork", why, 0);
+            return false;
+        }
         let addresses = &self.handles.addresses;
         let wanted = self.observed.status.address_number();
         if wanted.is_none() && addresses.has_predecessor(pod) {

@@ -1,6 +1,7 @@
 //! One task for each pod: it gathers observations, calls [`crate::pods::lifecycle::step`] and executes the actions.
 
 mod address;
+mod attachments;
 mod build;
 mod connect;
 mod connector;

@@ -6,7 +6,7 @@ use skep_agent_node::clock;
 use skep_api::{PodStatus, convert};
 use skep_proto::PodReport;
 
-use super::{limits, task::Worker};
+use super::{attachments, limits, task::Worker};
 use crate::pods::{
     lifecycle::{self, Probed, Work},
     probe::Watch,
@@ -16,6 +16,13 @@ impl Worker {
     /// Reports the pod's status; true if it has changed.
     pub(super) fn publish(&mut self, mut status: PodStatus, gone: bool) -> bool {
         limits::omit_unenforced(&mut status, &self.handles.health.engine().unenforced);
+        let attached = self
+            .handles
+            .network
+            .netd
+            .attachments
+            .state(&self.desired.pod.metadata.uid);
+        attachments::add_condition(&mut status, &self.observed.status, attached);
         let is_new = status != self.observed.status;
         if !is_new && !gone && self.reported {
             return false;

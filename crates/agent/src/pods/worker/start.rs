@@ -8,7 +8,7 @@ use skep_agent_storage::{self as storage, Held};
 use skep_api::ContainerUser;
 
 use super::{
-    build, connect, devices,
+    attachments, build, connect, devices,
     examine::{examine, not_started},
     features,
     job::Job,
@@ -27,6 +27,9 @@ const ADDRESS_WAIT: Duration = Duration::from_millis(100);
 
 /// Makes and starts a run of a container.
 pub(super) async fn container(job: &Job, name: &str, attempt: u32, crashes: u32) -> ActionResult {
+    attachments::wait(job)
+        .await
+        .map_err(|problem| (Vec::new(), problem))?;
     let edits = devices::edits(job, name)
         .await
         .map_err(|problem| (Vec::new(), problem))?;

@@ -16,14 +16,15 @@ use skep_agent_node::{
 };
 use skep_agent_runtime::{Container, ContainerId, RunState, Runtime, RuntimeError};
 use skep_api::{Pod, PodPhase, Time};
+use skep_net_plan::attachment::Assignment;
 use tokio::{
     task::JoinSet,
     time::{Instant, sleep_until},
 };
 
 use super::{
-    Connector, Executor, Inbox, Suspender, connect, examine, job::Job, logs, outcome::Outcome, storage,
-    tokens::Tokens,
+    Connector, Executor, Inbox, Suspender, attachments, connect, examine, job::Job, logs, outcome::Outcome,
+    storage, tokens::Tokens,
 };
 use crate::{
     devices::{Devices, Hotplug},
@@ -143,6 +144,8 @@ impl Worker {
         let is_limited = storage::is_limited(&self.desired.pod);
         let mut suspensions = self.handles.suspender.subscribe();
         let mut devices = self.handles.devices.subscribe();
+        let has_attachments = Assignment::of(&self.desired.pod).is_some();
+        let mut attached = self.handles.network.netd.attachments.changes();
         loop {
             let was_suspended = self.desired.suspension.is_some();
             let updates = self.inbox.take();
@@ -164,6 +167,9 @@ impl Worker {
                 () = self.inbox.arrived() => {}
                 _ = suspensions.changed() => {}
                 _ = devices.changed(), if has_devices => {}
+                _ = attached.changed(), if has_attachments => {
+                    self.observed.failed.retain(|_, failure| failure.reason != attachments::REASON);
+                }
                 Some(done) = self.tasks.join_next() => self.finish(done),
                 () = sleep(again_in) => {}
                 () = self.tokens.due(&self.handles.link), if self.can_refresh_volumes() => {
