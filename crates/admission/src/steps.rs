@@ -2,10 +2,10 @@
 
 use crate::{
     plugins::{
-        attachments, claim, cluster_network_policy, default_tolerations, foreign_controllers, host_devices,
-        image_volumes, ingress, limit_ranger, memory_pressure, missing_owners, pod_defaults, pod_security,
-        priority, rollout_format, run_once, runtime_class, selector, service_account, stack_images,
-        storage_protection, template_warnings, tier, token,
+        attachments, claim, cluster_network_policy, default_tolerations, dns_config, foreign_controllers,
+        host_devices, image_volumes, ingress, limit_ranger, memory_pressure, missing_owners, pod_defaults,
+        pod_security, priority, rollout_format, run_once, runtime_class, selector, service_account,
+        stack_images, storage_protection, template_warnings, tier, token,
     },
     review::Step,
     server_step::ServerStep,
@@ -56,6 +56,7 @@ pub static STEPS: &[Step] = &[
     Step::Check("TemplateWarnings", template_warnings::check),
     Step::Check("MissingOwners", missing_owners::check),
     Step::Check("NetworkAttachments", attachments::check),
+    Step::Check("DnsConfig", dns_config::check),
     Step::Create("SelectorOverlap", selector::warn),
     Step::Server(ServerStep::ObjectIdentity),
     Step::Server(ServerStep::PodSecurityAudit),
@@ -120,6 +121,7 @@ mod tests {
             TemplateWarnings
             MissingOwners
             NetworkAttachments
+            DnsConfig
             SelectorOverlap
             ObjectIdentity
             PodSecurityAudit

@@ -14,7 +14,10 @@ use std::{
 use async_trait::async_trait;
 use skep_api::EgressPolicy;
 use skep_net_dns::{BindTarget, Client, Cluster, DomainServers, PodServers, Resolver, Settings};
-use skep_net_plan::names::{self, Answer, NotReady, RecordType, ResolvConf};
+use skep_net_plan::{
+    dns_config::DnsConfig,
+    names::{self, Answer, NotReady, RecordType, ResolvConf},
+};
 use skep_sys::{Locked, with_causes};
 use tokio::{sync::oneshot, time::timeout};
 
@@ -259,6 +262,10 @@ impl Cluster for ResolverView {
         names::Names::new(&known.facts, &known.settings)
             .asked_by(&client.namespace, &client.pod)
             .lookup_in_stack(&client.namespace, name, wanted)
+    }
+
+    fn config(&self) -> Option<Arc<DnsConfig>> {
+        self.node.known().facts.dns_config().cloned()
     }
 
     async fn answered(&self, client: &Client, name: &str, addresses: &[IpAddr], keep: Duration) {

@@ -215,9 +215,12 @@ pub enum Subject {
 impl NetdCommand {
     /// True for the kinds of facts that netd uses. TLS secrets, for example, stay out of it.
     pub fn wants(kind: skep_api::Kind) -> bool {
-        use skep_api::Kind::{AddressPool, EgressPolicy, EndpointSlice, Namespace, Node, Pod, Service};
+        use skep_api::Kind::{
+            AddressPool, ConfigMap, EgressPolicy, EndpointSlice, Namespace, Node, Pod, Service,
+        };
         [
             AddressPool,
+            ConfigMap,
             EgressPolicy,
             EndpointSlice,
             Namespace,

@@ -142,7 +142,7 @@ impl Responder {
         })
     }
 
-    /// Forwards a query, and returns the answer.
+    /// Answers a query from the cluster's hosts, or forwards it. Both wait until egress policies allow the addresses.
     pub(crate) async fn forward(&self, forward: Forward) -> Vec<u8> {
         let mut out = Vec::new();
         let Ok(query) = Query::parse(&forward.message) else {
@@ -153,6 +153,21 @@ impl Responder {
             .begun
             .as_ref()
             .and_then(|begun| begun.continues_at.clone());
+        let config = self.shared.cluster.config();
+        let name = alias.clone().unwrap_or_else(|| query.name());
+        if let Some(mut answer) = config
+            .as_ref()
+            .and_then(|config| config.lookup(&name, query.record_type().into()))
+        {
+            self.report_addresses(&name, &answer.records).await;
+            answer
+                .records
+                .splice(..0, forward.begun.unwrap_or_default().records);
+            rotate(&mut answer, query.id());
+            reply::answer(&query, &query.name(), &answer, limit, &mut out);
+            return out;
+        }
+        self.shared.forwarder.configure(config);
         let question = match &alias {
             Some(name) => Question::about(name, query.record_type()),
             None => Some(Question::of(&query)),
@@ -167,7 +182,6 @@ impl Responder {
             return out;
         };
         let records = found.answer.records(found.age);
-        let name = alias.unwrap_or_else(|| query.name());
         self.report_addresses(&name, &records).await;
         match forward.begun {
             None => found.answer.write(&query, found.age, limit, &mut out),

@@ -3,6 +3,7 @@
 
 pub mod attachment;
 pub mod balancer;
+pub mod dns_config;
 pub mod facts;
 pub mod links;
 pub mod liveness;

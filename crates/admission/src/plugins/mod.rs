@@ -5,6 +5,7 @@ pub mod attachments;
 pub mod claim;
 pub(crate) mod cluster_network_policy;
 pub(crate) mod default_tolerations;
+pub(crate) mod dns_config;
 pub(crate) mod foreign_controllers;
 pub(crate) mod host_devices;
 pub mod image_volumes;

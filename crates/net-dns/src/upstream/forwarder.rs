@@ -7,6 +7,7 @@ use std::{
 };
 
 use futures::{StreamExt, stream::FuturesUnordered};
+use skep_net_plan::dns_config::DnsConfig;
 use skep_sys::Locked;
 use tokio::{
     sync::Semaphore,
@@ -59,6 +60,7 @@ pub(crate) struct Forwarder {
 }
 
 struct Upstreams {
+    config: Option<Arc<DnsConfig>>,
     machine: Vec<SocketAddr>,
     machine_read: Instant,
     routes: Arc<Routes>,
@@ -71,6 +73,7 @@ impl Forwarder {
         let mut first = machine();
         first.retain(|server| *server != own);
         let upstreams = Upstreams {
+            config: None,
             routes: Arc::new(Routes::new(&domains, &first)),
             machine: first,
             machine_read: now,
@@ -85,6 +88,36 @@ impl Forwarder {
             slots: Arc::new(Semaphore::new(IN_FLIGHT_MAX)),
             token: rand::random(),
         }
+    }
+
+    /// Follows the cluster's configuration. A change clears the cache.
+    pub(crate) fn configure(&self, config: Option<Arc<DnsConfig>>) {
+        let mut upstreams = self.upstreams.locked();
+        let before = std::mem::replace(&mut upstreams.config, config);
+        if before != upstreams.config {
+            self.make_routes(&mut upstreams);
+            *self.cache() = Cache::default();
+        }
+    }
+
+    /// For the same domain, the node's own name servers take precedence over the cluster's.
+    fn make_routes(&self, upstreams: &mut Upstreams) {
+        let config = upstreams.config.clone().unwrap_or_default();
+        let others = |servers: &[SocketAddr]| {
+            Vec::from_iter(servers.iter().copied().filter(|server| *server != self.own))
+        };
+        let stubs = config.stub_domains.iter().map(|(domain, servers)| DomainServers {
+            domain: domain.clone(),
+            servers: others(servers),
+        });
+        let domains = Vec::from_iter(self.domains.iter().cloned().chain(stubs));
+        let rest = if config.upstreams.is_empty() {
+            &upstreams.machine
+        } else {
+            &config.upstreams
+        };
+        upstreams.routes = Arc::new(Routes::new(&domains, &others(rest)));
+        upstreams.routes_made = Instant::now();
     }
 
     /// The first successful answer; `None` after a timeout.
@@ -109,7 +142,10 @@ impl Forwarder {
             self.query_with_timeout(&servers, &question).await
         };
         let answer = Arc::new(answer?);
-        self.cache().keep(question, answer.clone());
+        // The name servers may have changed meanwhile.
+        if Arc::ptr_eq(&routes, &self.routes()) {
+            self.cache().keep(question, answer.clone());
+        }
         Some(CachedAnswer { answer, age: 0 })
     }
 
@@ -152,9 +188,8 @@ impl Forwarder {
             *self.cache() = Cache::default();
         }
         if moved || now - upstreams.routes_made > ROUTES_FOR {
-            upstreams.routes = Arc::new(Routes::new(&self.domains, &machine));
-            upstreams.routes_made = now;
             upstreams.machine = machine;
+            self.make_routes(&mut upstreams);
         }
         upstreams.routes.clone()
     }

@@ -18,12 +18,13 @@ pub(crate) use learned::{end_of, names_match};
 use std::{
     collections::{BTreeMap, BTreeSet, HashSet},
     net::IpAddr,
+    sync::Arc,
 };
 
 use skep_api::{Ipv6Prefix, Kind, Namespace, Object, ObjectKey, PrimaryFamily, Resource, Service};
 
 use self::{endpoints::Endpoints, frontend::Frontends, learned::Learned, networks::Networks, pods::Pods};
-use crate::policy::ClusterPolicy;
+use crate::{dns_config::DnsConfig, policy::ClusterPolicy};
 
 /// A cache of the objects for which [`reduced`] returns `Some`.
 #[derive(Clone, Debug, Default)]
@@ -35,6 +36,7 @@ pub struct Facts {
     frontends: Frontends,
     networks: Networks,
     learned: Learned,
+    dns_config: Option<Arc<DnsConfig>>,
     /// By priority, then by name.
     cluster_policies: Vec<ClusterPolicy>,
     /// The objects received since the snapshot began; `None` outside a snapshot.
@@ -63,6 +65,11 @@ impl Facts {
         };
         if object.kind() == ClusterPolicy::kind() {
             self.set_cluster_policy(&key, ClusterPolicy::of(&object));
+        }
+        if let Object::ConfigMap(map) = &object
+            && DnsConfig::is_named(&map.metadata)
+        {
+            self.dns_config = DnsConfig::of(map).ok().map(Arc::new);
         }
         let all = self.objects.entry(object.kind()).or_default();
         if let Object::Service(service) = &object {
@@ -94,6 +101,8 @@ impl Facts {
                 if kind == ClusterPolicy::kind() {
                     self.set_cluster_policy(key, None);
                 }
+                self.dns_config
+                    .take_if(|_| kind == Kind::ConfigMap && *key == DnsConfig::key());
                 let removed = self.objects.get_mut(&kind).and_then(|all| all.remove(key));
                 if let Some(Object::Service(service)) = &removed {
                     self.frontends.set(Some(service), None);
@@ -169,6 +178,11 @@ impl Facts {
             .get(&skep_net_gateway::Plan::kind())
             .into_iter()
             .flat_map(BTreeMap::keys)
+    }
+
+    /// The cluster's DNS configuration, if it has a valid one.
+    pub fn dns_config(&self) -> Option<&Arc<DnsConfig>> {
+        self.dns_config.as_ref()
     }
 
     /// True if the namespace exists.

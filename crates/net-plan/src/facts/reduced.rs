@@ -10,7 +10,7 @@ use skep_api::{
 };
 
 use super::pods::{PodMtls, named_ports, reduced_spec};
-use crate::policy::ClusterPolicy;
+use crate::{dns_config::DnsConfig, policy::ClusterPolicy};
 
 /// The label of ConfigMaps that hold the response to an ACME http-01 challenge.
 pub const ACME_CHALLENGE: &str = "skep.io/acme-challenge";
@@ -41,6 +41,7 @@ pub fn reduced(object: &Object) -> Option<Object> {
         Object::Ingress(ingress) => reduced_ingress(ingress).into(),
         Object::Secret(secret) => reduced_secret(secret)?.into(),
         Object::ConfigMap(map) if map.metadata.labels.contains_key(ACME_CHALLENGE) => reduced_map(map).into(),
+        Object::ConfigMap(map) if DnsConfig::is_named(&map.metadata) => reduced_map(map).into(),
         Object::IngressClass(class) => {
             let metadata = annotated(&class.metadata);
             let spec = class.spec.clone();

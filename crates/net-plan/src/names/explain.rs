@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use skep_api::ObjectKey;
 
 use super::{Data, Names, RecordType, ResolvConf, lookup::normal, name::Name, reverse, services::Addressing};
+use crate::dns_config::DnsConfig;
 
 /// A candidate of the search list.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -59,7 +60,7 @@ impl Names<'_> {
     fn attempt(self, conf: &ResolvConf, name: String, wanted: &[RecordType]) -> Attempt {
         let normal = self.in_own_stack(conf, normal(&name));
         let Some(parsed) = self.parse(&normal) else {
-            return Attempt::elsewhere(name, "not a name of the cluster".to_owned());
+            return self.outside(name, wanted);
         };
         let mut attempt = Attempt {
             name,
@@ -79,6 +80,33 @@ impl Names<'_> {
             }
         }
         attempt
+    }
+
+    fn outside(self, name: String, wanted: &[RecordType]) -> Attempt {
+        let key = DnsConfig::key();
+        let config = self.facts.dns_config();
+        let answers = Vec::from_iter(wanted.iter().filter_map(|wanted| config?.lookup(&name, *wanted)));
+        if !answers.is_empty() {
+            let records = answers
+                .into_iter()
+                .flat_map(|answer| answer.records)
+                .map(|record| record.data)
+                .collect();
+            return Attempt {
+                name,
+                records,
+                outside: false,
+                reason: format!("`hosts` of the ConfigMap {key}"),
+            };
+        }
+        let reason = match config.and_then(|config| config.servers_for(&normal(&name))) {
+            Some((field, servers)) => {
+                let servers = Vec::from_iter(servers.iter().map(ToString::to_string)).join(", ");
+                format!("`{field}` of the ConfigMap {key} sends it to {servers}")
+            }
+            None => "not a name of the cluster".to_owned(),
+        };
+        Attempt::elsewhere(name, reason)
     }
 
     /// The full name for one of the pod's own stack, which needs no search domain; any other name as it is.

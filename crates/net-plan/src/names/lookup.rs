@@ -16,7 +16,7 @@ use crate::planner::address_in;
 const VERSION: &str = "1.1.0";
 
 /// The TTL of records, in seconds.
-const TTL: u32 = 5;
+pub(super) const TTL: u32 = 5;
 
 /// The longest chain of CNAMEs that is followed.
 const ALIASES_MAX: usize = 8;

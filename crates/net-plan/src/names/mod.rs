@@ -5,6 +5,7 @@
 mod answer;
 mod compose;
 mod explain;
+mod hosts;
 mod lookup;
 mod name;
 mod record;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use skep_api::{ConfigMap, IngressClass, Kind, Object, ObjectKey, convert};
 use skep_net_gateway::{GatewayKind, Name, Plan};
-use skep_net_plan::facts::Facts;
+use skep_net_plan::facts::{ACME_CHALLENGE, Facts};
 use skep_proto::{NetworkFacts, Removal};
 
 use super::Ingress;
@@ -145,12 +145,14 @@ fn decides(kind: Kind) -> bool {
     matches!(kind, Kind::Ingress | Kind::IngressClass | Kind::ConfigMap) || kind == Plan::kind()
 }
 
-/// True where skep serves an Ingress or a Gateway, or has to answer a certificate authority: of config maps, agents receive no others.
+/// True where skep serves an Ingress or a Gateway, or has to answer a certificate authority.
 fn has_work(facts: &Facts) -> bool {
     let classes = || facts.list::<IngressClass>(None).map(|(_, class)| class);
     let mut ingresses = facts.list::<skep_api::Ingress>(None);
     ingresses.any(|(_, ingress)| IngressClass::serves(ingress.class(), classes()))
-        || facts.list::<ConfigMap>(None).next().is_some()
+        || facts
+            .list::<ConfigMap>(None)
+            .any(|(_, map)| map.metadata.labels.contains_key(ACME_CHALLENGE))
         || facts
             .plan_keys()
             .filter_map(Name::from_key)
