@@ -126,6 +126,20 @@ pub struct Rule {
     pub request_timeout: Option<Duration>,
     /// The same for one try.
     pub backend_timeout: Option<Duration>,
+    /// Without it, only failed connections are tried again, at other endpoints.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retry: Option<Retry>,
+}
+
+/// When a request is sent again, besides after a failed connection or a timeout.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Retry {
+    /// The statuses of responses.
+    pub codes: Vec<u16>,
+    /// The most repetitions.
+    pub attempts: u32,
+    /// The pause before each.
+    pub backoff: Duration,
 }
 
 /// Conditions that a request has to meet, all of them.

@@ -7,11 +7,11 @@ use skep_api::{CustomObject, duration};
 
 use crate::{
     CONTROLLER, Fault, GatewayKind,
-    plan::{Backend, Filter, Match, PathMatch, Rule, Target, ValueMatch},
+    plan::{Backend, Filter, Match, PathMatch, Retry, Rule, Target, ValueMatch},
     references::Referrer,
     spec::{
-        self, FilterSpec, HeaderModifier, MatchSpec, MethodSpec, MirrorSpec, Reference, RouteRules, RuleSpec,
-        ValueSpec,
+        self, FilterSpec, HeaderModifier, MatchSpec, MethodSpec, MirrorSpec, Reference, RetrySpec,
+        RouteRules, RuleSpec, ValueSpec,
     },
     table,
 };
@@ -21,6 +21,8 @@ pub(crate) const UNSUPPORTED: &str = "UnsupportedValue";
 
 /// The most regular expressions of a route.
 const PATTERNS_MAX: usize = 128;
+const RETRIES_MAX: i64 = 10;
+const DEFAULT_BACKOFF: Duration = Duration::from_millis(25);
 
 /// Changing these would make client and backend disagree about where a message ends.
 const FRAMING_HEADERS: [&str; 5] = [
@@ -117,6 +119,27 @@ impl Resolver<'_> {
             backends,
             request_timeout: timeout(spec.timeouts.request.as_deref())?,
             backend_timeout: timeout(spec.timeouts.backend_request.as_deref())?,
+            retry: spec.retry.map(|retry| self.retry(retry)).transpose()?,
+        })
+    }
+
+    fn retry(&mut self, spec: RetrySpec) -> Result<Retry, String> {
+        let attempts = spec.attempts.unwrap_or(1);
+        if attempts > RETRIES_MAX {
+            let index = self.rules.list.len();
+            self.rules
+                .ignored
+                .push(format!("spec.rules[{index}].retry.attempts beyond {RETRIES_MAX}"));
+        }
+        Ok(Retry {
+            codes: spec.codes,
+            attempts: attempts.clamp(0, RETRIES_MAX) as u32,
+            backoff: spec
+                .backoff
+                .as_deref()
+                .map(duration::parse)
+                .transpose()?
+                .unwrap_or(DEFAULT_BACKOFF),
         })
     }
 

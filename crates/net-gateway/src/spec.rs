@@ -188,6 +188,7 @@ pub(crate) struct RuleSpec {
     pub(crate) filters: Vec<FilterSpec>,
     pub(crate) backend_refs: Vec<BackendSpec>,
     pub(crate) timeouts: Timeouts,
+    pub(crate) retry: Option<RetrySpec>,
     /// `name`, and the fields of the experimental channel.
     #[serde(flatten)]
     pub(crate) others: BTreeMap<String, Value>,
@@ -211,6 +212,14 @@ impl RuleSpec {
 pub(crate) struct Timeouts {
     pub(crate) request: Option<String>,
     pub(crate) backend_request: Option<String>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct RetrySpec {
+    pub(crate) codes: Vec<u16>,
+    pub(crate) attempts: Option<i64>,
+    pub(crate) backoff: Option<String>,
 }
 
 #[derive(Debug, Default, Deserialize)]

@@ -33,7 +33,7 @@ pub(crate) use cors::Cors;
 pub(crate) use headers::HeaderRule;
 pub(crate) use limits::Limiter;
 pub(crate) use protocol::Protocol;
-use retries::Retries;
+pub(crate) use retries::Retries;
 pub(crate) use template::{Template, Variable};
 use warning::AnnotationError;
 pub(crate) use warning::Warning;

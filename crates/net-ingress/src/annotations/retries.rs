@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use http::{Method, StatusCode};
+use skep_net_gateway::plan::Rule;
 
 use super::{AnnotationError, values};
 
@@ -20,6 +21,8 @@ pub(crate) struct Retries {
     pub(crate) tries: u32,
     /// No further try begins after this time.
     pub(crate) within: Option<Duration>,
+    /// The pause before a repetition, for the `retry` of an HTTPRoute. With one, an endpoint may be tried twice.
+    pub(crate) backoff: Option<Duration>,
 }
 
 impl Default for Retries {
@@ -31,11 +34,33 @@ impl Default for Retries {
             of_any_method: false,
             tries: 3,
             within: None,
+            backoff: None,
         }
     }
 }
 
 impl Retries {
+    /// Those of a route's rule. A rule that names the method in all its matches may also repeat a POST.
+    pub(crate) fn of_rule(rule: &Rule) -> Self {
+        let Some(retry) = &rule.retry else {
+            return Self {
+                within: rule.backend_timeout,
+                ..Self::default()
+            };
+        };
+        Self {
+            after_statuses: retry
+                .codes
+                .iter()
+                .filter_map(|code| StatusCode::from_u16(*code).ok())
+                .collect(),
+            of_any_method: rule.matches.iter().all(|one| one.method.is_some()),
+            tries: retry.attempts.saturating_add(1),
+            backoff: Some(retry.backoff),
+            ..Self::default()
+        }
+    }
+
     pub(super) fn set(&mut self, name: &str, value: &str) -> Result<(), AnnotationError> {
         match (name, value) {
             ("proxy-next-upstream", _) => self.set_conditions(value)?,

@@ -94,10 +94,17 @@ impl Attempts<'_> {
             };
             tried.push(Arc::clone(&endpoint));
             // A connection that was kept alive may break although its endpoint is well.
-            let same = matches!(result, Err(Cause::Broken(_))).then(|| Arc::clone(&endpoint));
+            let may_be_same = retries.backoff.is_some() || matches!(result, Err(Cause::Broken(_)));
+            let same = may_be_same.then(|| Arc::clone(&endpoint));
             let again = again.filter(|_| tries_left > 0 && until.is_none_or(|until| Instant::now() < until));
             match again.and_then(|again| Some((again, self.upstream.choose(self.choice, &tried).or(same)?))) {
-                Some(next) => (request, endpoint) = next,
+                Some(next) => {
+                    (request, endpoint) = next;
+                    drop(result);
+                    if let Some(backoff) = retries.backoff {
+                        Box::pin(tokio::time::sleep(backoff)).await;
+                    }
+                }
                 None => {
                     let location = format!(
                         "endpoint {}, asked with backend-protocol {}",

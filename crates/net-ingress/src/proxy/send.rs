@@ -18,7 +18,7 @@ use super::{
     forwarded, hop, upgrade,
 };
 use crate::{
-    annotations::{Protocol, Variable},
+    annotations::{Options, Protocol, Variable},
     report::Access,
     routes::Rewrite,
     upstream::{Cause, EndpointChoice, Endpoints, Upload, Upstream},
@@ -26,6 +26,8 @@ use crate::{
 
 const PREFIX: HeaderName = HeaderName::from_static("x-forwarded-prefix");
 const CODE: HeaderName = HeaderName::from_static("x-code");
+/// The longest body that is kept for the `retry` of an HTTPRoute.
+const REPEATED_BYTES_MAX: u64 = 64 << 10;
 
 impl<'a> RequestContext<'a> {
     /// Sends the request to the route's service. `changes` replace headers, after those that the proxy sets.
@@ -71,7 +73,7 @@ impl<'a> RequestContext<'a> {
         edits::replace(request.headers_mut(), changes);
         address(&mut request, target, protocol).ok_or_else(invalid)?;
         request.body_mut().limit(options.body_max);
-        if options.buffers_requests && !protocol.is_http2() && !request.body().is_end_stream() {
+        if is_read_ahead(options, protocol, &request) {
             let buffering = request
                 .body_mut()
                 .buffer(&self.worker.proxy.spool, options.send_timeout);
@@ -227,6 +229,17 @@ impl<'a> RequestContext<'a> {
         ];
         self.set_variables(headers, &variables);
     }
+}
+
+fn is_read_ahead(options: &Options, protocol: Protocol, request: &Request<Upload>) -> bool {
+    let body = request.body();
+    let may_be_repeated = options.retries.backoff.is_some()
+        && options.retries.repeats(request.method())
+        && body
+            .size_hint()
+            .exact()
+            .is_some_and(|length| length <= REPEATED_BYTES_MAX);
+    !body.is_end_stream() && (may_be_repeated || options.buffers_requests && !protocol.is_http2())
 }
 
 fn invalid() -> Direct {

@@ -12,7 +12,7 @@ use skep_net_gateway::{
 
 use super::Policies;
 use crate::{
-    annotations::{Options, Protocol},
+    annotations::{Options, Protocol, Retries},
     cluster::services::Services,
     routes::{
         Counters, Route,
@@ -137,7 +137,7 @@ impl<'a> RuleBuilder<'a> {
             weight: backend.weight,
             filters: self.filters(gateway, &backend.filters),
             route: Arc::new(match &backend.target {
-                Ok(target) => self.route(gateway, target, rule.backend_timeout),
+                Ok(target) => self.route(gateway, target, Some(rule)),
                 Err(why) => self.closed(why),
             }),
         };
@@ -163,7 +163,8 @@ impl<'a> RuleBuilder<'a> {
         filters.iter().map(filter).collect()
     }
 
-    fn route(&mut self, gateway: &ObjectKey, target: &Target, timeout: Option<Duration>) -> Route {
+    fn route(&mut self, gateway: &ObjectKey, target: &Target, rule: Option<&plan::Rule>) -> Route {
+        let timeout = rule.and_then(|rule| rule.backend_timeout);
         let tls = target
             .tls
             .as_ref()
@@ -174,7 +175,7 @@ impl<'a> RuleBuilder<'a> {
             Ok(tls) => tls,
             Err(why) => return self.closed(&why),
         };
-        options.retries.within = timeout;
+        options.retries = rule.map(Retries::of_rule).unwrap_or_default();
         options.protocol = (self.name.kind == GatewayKind::GrpcRoute).then_some(Protocol::Http2);
         let port = ServiceBackendPort {
             number: target.port.into(),
