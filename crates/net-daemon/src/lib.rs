@@ -14,6 +14,7 @@ mod names;
 mod node;
 mod process;
 mod protocol;
+mod routes;
 mod run;
 mod sockets;
 

@@ -14,7 +14,7 @@ use tokio::{
     time::Instant,
 };
 
-use crate::{Event, NodeReadiness, Report, Subject, sockets::Sockets};
+use crate::{Event, NodeReadiness, Report, Subject, routes::Routes, sockets::Sockets};
 
 const ABANDONED_AFTER: Duration = Duration::from_secs(30);
 
@@ -27,6 +27,7 @@ pub(crate) struct Node {
     pub(crate) changes: watch::Sender<()>,
     pub(crate) state: watch::Sender<State>,
     pub(crate) sockets: Sockets,
+    pub(crate) routes: Routes,
     /// For answers and state, whose number the agent's commands bound.
     pub(crate) reports: mpsc::UnboundedSender<Report>,
     /// For reports that traffic causes.

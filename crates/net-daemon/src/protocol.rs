@@ -5,8 +5,9 @@
 use std::{net::IpAddr, time::Duration};
 
 use serde::{Deserialize, Serialize};
-use skep_api::{AddressPool, Object, Service};
+use skep_api::{AddressPool, Kind, Object, ObjectKey, Service};
 use skep_net_dns::DomainServers;
+use skep_net_gateway::{Name, Plan, mesh, plan::RoutePlan};
 use skep_net_plan::{
     attachment::{Attachment, InterfaceStatus},
     facts::Facts,
@@ -39,6 +40,8 @@ pub enum NetdCommand {
     Put(Object),
     /// Removes a fact, by kind, namespace and name.
     Remove(String, String, String),
+    /// Replaces or removes a route of the mesh.
+    Route(Name, Option<RoutePlan>),
     /// Ends a batch of facts.
     Commit,
     /// The node's state.
@@ -213,8 +216,27 @@ pub enum Subject {
 }
 
 impl NetdCommand {
+    /// The command for a changed fact; `None` if netd does not use it.
+    pub fn for_change(object: Object) -> Option<Self> {
+        if object.kind() != Plan::kind() {
+            return Self::wants(object.kind()).then_some(Self::Put(object));
+        }
+        match (mesh::route_of(&object.key())?, Plan::carried_by(&object)?) {
+            (name, Plan::Route(plan)) => Some(Self::Route(name, Some(plan))),
+            _ => None,
+        }
+    }
+
+    /// The same for a removed fact.
+    pub fn for_removal(kind: Kind, key: ObjectKey) -> Option<Self> {
+        if kind == Plan::kind() {
+            return Some(Self::Route(mesh::route_of(&key)?, None));
+        }
+        Self::wants(kind).then(|| Self::Remove(kind.as_str().to_owned(), key.namespace, key.name))
+    }
+
     /// True for the kinds of facts that netd uses. TLS secrets, for example, stay out of it.
-    pub fn wants(kind: skep_api::Kind) -> bool {
+    fn wants(kind: Kind) -> bool {
         use skep_api::Kind::{
             AddressPool, ConfigMap, EgressPolicy, EndpointSlice, Namespace, Node, Pod, Service,
         };

@@ -32,6 +32,7 @@ use crate::{
     mesh::Mesh,
     names::Names,
     node::{ClusterView, Node, blocking},
+    routes::Routes,
     sockets::Sockets,
 };
 
@@ -107,6 +108,7 @@ impl Services {
             changes: watch::Sender::default(),
             state: watch::Sender::default(),
             sockets: Sockets::default(),
+            routes: Routes::default(),
             reports,
             limited,
         });
@@ -221,20 +223,29 @@ impl Services {
 
     fn apply(self: &Arc<Self>, command: NetdCommand, tasks: &mut JoinSet<()>) {
         let known = || self.node.known.write_locked();
+        let routes = &self.node.routes;
         match command {
             NetdCommand::Snapshot(settings) => {
                 let mut known = known();
                 known.settings = settings;
                 known.facts.begin_snapshot();
+                routes.begin_snapshot();
             }
-            NetdCommand::Put(object) => known().facts.set(&object),
+            NetdCommand::Put(object) => {
+                known().facts.set(&object);
+                routes.proxy().inspect(|proxy| proxy.put(&object));
+            }
+            NetdCommand::Route(name, plan) => routes.put(name, plan),
             NetdCommand::Remove(kind, namespace, name) => {
                 if let Some(kind) = Kind::from_name(&kind) {
-                    known().facts.remove(kind, &ObjectKey::new(namespace, name));
+                    let key = ObjectKey::new(namespace, name);
+                    known().facts.remove(kind, &key);
+                    routes.proxy().inspect(|proxy| proxy.remove(kind, &key));
                 }
             }
             NetdCommand::Commit => {
                 known().facts.end_snapshot();
+                routes.commit(&self.node.known().facts, &self.node.directory);
                 self.node.changes.send_replace(());
             }
             NetdCommand::NodeReadiness(mut readiness) => self.node.state.send_modify(|state| {
@@ -298,6 +309,7 @@ impl Services {
         self.names.stop_listening();
         self.mesh.stop_listening();
         self.attachments.stop();
+        self.node.routes.proxy().inspect(|proxy| proxy.leave());
         let replaced = Instant::now();
         loop {
             sleep(DRAIN_EVERY).await;

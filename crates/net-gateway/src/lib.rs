@@ -15,6 +15,7 @@ mod gateway;
 pub mod hostname;
 mod kind;
 mod listener;
+pub mod mesh;
 pub mod nginx;
 pub mod plan;
 mod planning;

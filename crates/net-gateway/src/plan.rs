@@ -242,7 +242,11 @@ impl Plan {
 
     /// The object that carries the plan of this name.
     pub fn to_object(&self, name: &Name) -> Object {
-        let ObjectKey { namespace, name } = name.to_key();
+        self.with_key(name.to_key())
+    }
+
+    pub(crate) fn with_key(&self, key: ObjectKey) -> Object {
+        let ObjectKey { namespace, name } = key;
         let text = serde_json::to_string(self).expect("a plan has no keys but texts");
         let object = CustomObject {
             kind: Self::kind(),
@@ -258,13 +262,15 @@ impl Plan {
 
     /// The reverse of [`Self::to_object`]; `None` for other objects.
     pub fn from_object(object: &Object) -> Option<(Name, Self)> {
+        Some((Name::from_key(&object.key())?, Self::carried_by(object)?))
+    }
+
+    /// The plan in an object, whatever its key.
+    pub fn carried_by(object: &Object) -> Option<Self> {
         let text = custom(object)
             .filter(|object| object.kind == Self::kind())?
             .field(FIELD)?;
-        Some((
-            Name::from_key(&object.key())?,
-            serde_json::from_str(text.as_str()?).ok()?,
-        ))
+        serde_json::from_str(text.as_str()?).ok()
     }
 }
 

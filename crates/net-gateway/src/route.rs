@@ -6,7 +6,7 @@ use skep_api::{CustomObject, ObjectKey};
 use skep_state::State;
 
 use crate::{
-    Fault, GROUP, Gateway, GatewayKind, hostname,
+    CONTROLLER, Fault, GROUP, Gateway, GatewayKind, hostname, mesh,
     plan::{Attachment, RoutePlan},
     references::Referrer,
     rules::{self, Rules},
@@ -22,6 +22,8 @@ pub struct Route<'a> {
     object: &'a CustomObject,
     /// Its parents that are Gateways of skep.
     pub parents: Vec<Parent>,
+    /// Its parents that are Services, unless another mesh serves it.
+    pub services: Vec<Parent>,
     /// The Gateways that it names, and that do not exist.
     pub missing: Vec<ObjectKey>,
     rules: Rules,
@@ -50,6 +52,7 @@ impl<'a> Route<'a> {
         let mut route = Self {
             object,
             parents: Vec::new(),
+            services: Vec::new(),
             missing: Vec::new(),
             rules: Rules::default(),
         };
@@ -70,8 +73,18 @@ impl<'a> Route<'a> {
                     attachments: gateway.attach(referrer, reference, &head.hostnames),
                 }));
         }
-        if !route.parents.is_empty() {
-            match rules::resolve(referrer, object).and_then(|rules| route.within_limit(rules)) {
+        let services = head.parent_refs.iter().filter(|parent| mesh::is_service(parent));
+        for reference in services.filter(|_| referrer.is_in_mesh() || !has_other_mesh(object)) {
+            route.services.push(Parent {
+                reference: reference.clone(),
+                attachments: referrer.attach_to_service(reference),
+            });
+        }
+        if !route.parents.is_empty() || !route.services.is_empty() {
+            // A route for the clients of its own namespace sends them only where they could connect themselves.
+            let is_for_all = |parent: &Parent| parent.reference.key(namespace).namespace == namespace;
+            let needs_grants = !route.parents.is_empty() || route.services.iter().any(is_for_all);
+            match rules::resolve(referrer, object, needs_grants).and_then(|rules| route.within_limit(rules)) {
                 Ok(rules) => route.rules = rules,
                 Err(message) => route.refuse(&Fault::new(rules::UNSUPPORTED, message)),
             }
@@ -107,10 +120,17 @@ impl<'a> Route<'a> {
         })
     }
 
+    /// As [`Self::into_plan`], for the ports of Services.
+    pub fn into_mesh_plan(mut self) -> Option<RoutePlan> {
+        self.parents = std::mem::take(&mut self.services);
+        self.into_plan()
+    }
+
     fn within_limit(&self, rules: Rules) -> Result<Rules, String> {
         let attachments = self
             .parents
             .iter()
+            .chain(&self.services)
             .flat_map(|parent| parent.attachments.iter().flatten());
         let hosts: usize = attachments.map(|attachment| attachment.hostnames.len()).sum();
         let entries = hosts * rules.list.iter().map(|rule| rule.matches.len()).sum::<usize>();
@@ -126,6 +146,7 @@ impl<'a> Route<'a> {
         for parent in self
             .parents
             .iter_mut()
+            .chain(&mut self.services)
             .filter(|parent| parent.attachments.is_ok())
         {
             parent.attachments = Err(fault.clone());
@@ -244,4 +265,15 @@ fn served(listener: &ListenerSpec, hostnames: &[String]) -> Vec<String> {
         .iter()
         .filter(|name| hostname::intersect(name, &listener.hostname));
     common.cloned().collect()
+}
+
+/// True if another controller has answered for a parent that is a Service.
+fn has_other_mesh(route: &CustomObject) -> bool {
+    let entries = route
+        .field("status.parents")
+        .and_then(|entries| entries.as_array());
+    entries
+        .into_iter()
+        .flatten()
+        .any(|entry| entry["parentRef"]["kind"] == "Service" && entry["controllerName"] != CONTROLLER)
 }

@@ -45,11 +45,17 @@ struct Resolver<'a> {
     referrer: Referrer<'a>,
     rules: Rules,
     patterns: usize,
+    /// False if backends of other namespaces need no ReferenceGrant.
+    needs_grants: bool,
 }
 
 /// # Errors
 /// Names the rule and the value that cannot be served.
-pub(crate) fn resolve(referrer: Referrer<'_>, route: &CustomObject) -> Result<Rules, String> {
+pub(crate) fn resolve(
+    referrer: Referrer<'_>,
+    route: &CustomObject,
+    needs_grants: bool,
+) -> Result<Rules, String> {
     let specs = spec::of::<RouteRules>(route)
         .map_err(|error| format!("spec.rules: {error}"))?
         .rules;
@@ -57,6 +63,7 @@ pub(crate) fn resolve(referrer: Referrer<'_>, route: &CustomObject) -> Result<Ru
         referrer,
         rules: Rules::default(),
         patterns: 0,
+        needs_grants,
     };
     for (index, spec) in specs.into_iter().enumerate() {
         let ignored = spec.others.keys().filter(|field| *field != "name");
@@ -284,7 +291,12 @@ impl Resolver<'_> {
     }
 
     fn target(&mut self, reference: &Reference) -> Result<Target, String> {
-        self.referrer.backend(reference).map_err(|fault| {
+        let namespace = reference.namespace.as_deref().filter(|_| !self.needs_grants);
+        let referrer = Referrer {
+            namespace: namespace.unwrap_or(self.referrer.namespace),
+            ..self.referrer
+        };
+        referrer.backend(reference).map_err(|fault| {
             self.rules.unresolved.get_or_insert(fault.clone());
             fault.message
         })

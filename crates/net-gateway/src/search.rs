@@ -6,7 +6,7 @@ use skep_state::State;
 
 use crate::{
     GatewayKind::{self, ReferenceGrant},
-    Name,
+    Name, mesh,
     spec::{self, RouteHead},
 };
 
@@ -17,9 +17,16 @@ pub(crate) fn routes_to(state: &State, service: &ObjectKey) -> Vec<Name> {
         .next()
         .is_some();
     let namespace = (!is_shared).then_some(service.namespace.as_str());
-    names(state, GatewayKind::ROUTES, namespace, |route| {
+    let mut found = names(state, GatewayKind::ROUTES, namespace, |route| {
         mentions(route, &service.name)
-    })
+    });
+    // A route on another namespace's Service needs no grant.
+    found.extend(names(state, mesh::KINDS, None, |route| {
+        namespace.is_some_and(|own| own != route.metadata.namespace)
+            && mesh::has_service_parent(route)
+            && mentions(route, &service.name)
+    }));
+    found
 }
 
 pub(crate) fn names(
@@ -55,5 +62,6 @@ pub(crate) fn parent_keys(route: &CustomObject) -> impl Iterator<Item = ObjectKe
     let parents = spec::of::<RouteHead>(route).unwrap_or_default().parent_refs;
     parents
         .into_iter()
+        .filter(|parent| !mesh::is_service(parent))
         .map(|parent| parent.key(&route.metadata.namespace))
 }

@@ -3,7 +3,7 @@
 use std::{
     io::{self, IoSlice},
     pin::Pin,
-    task::{Context, Poll},
+    task::{Context, Poll, Waker},
 };
 
 use bytes::{Buf, Bytes};
@@ -19,6 +19,7 @@ pub(crate) struct Socket {
     stream: Stream,
     /// Bytes to return before reading from the stream.
     early: Bytes,
+    is_closed_on_drop: bool,
 }
 
 #[derive(Debug)]
@@ -32,6 +33,7 @@ impl From<TcpStream> for Socket {
         Self {
             stream: Stream::Plain(stream),
             early: Bytes::new(),
+            is_closed_on_drop: false,
         }
     }
 }
@@ -41,14 +43,29 @@ impl From<TlsStream<TcpStream>> for Socket {
         Self {
             stream: Stream::Tls(Box::new(stream)),
             early: Bytes::new(),
+            is_closed_on_drop: false,
         }
     }
 }
 
 impl Socket {
+    /// Ends TLS in order when it is dropped: a proxy of the mesh would pass a truncation on to its application as a reset.
+    pub(crate) fn closed_on_drop(mut self) -> Self {
+        self.is_closed_on_drop = true;
+        self
+    }
+
     /// Prepends bytes to the connection's input.
     pub(crate) fn unread(&mut self, bytes: &[u8]) {
         self.early = [bytes, &self.early].concat().into();
+    }
+}
+
+impl Drop for Socket {
+    fn drop(&mut self) {
+        if self.is_closed_on_drop {
+            drop(Pin::new(self).poll_shutdown(&mut Context::from_waker(Waker::noop())));
+        }
     }
 }
 

@@ -1,4 +1,4 @@
-//! The status of routes and policies: one entry for each Gateway of skep, beside those of other controllers.
+//! The status of routes and policies: one entry for each Gateway of skep and each Service, beside those of other controllers.
 
 use serde_json::{Value, json};
 use skep_api::CustomObject;
@@ -13,7 +13,8 @@ const ANCESTORS_MAX: usize = 16;
 pub(super) fn route_status(ctx: &Context<'_>, object: &CustomObject) -> Option<Value> {
     let route = Route::of(ctx.state, object)?;
     let mut entries = Entries::new(object, "parents", "parentRef");
-    for parent in &route.parents {
+    let gateways = route.parents.iter().map(|parent| (parent, "listener "));
+    for (parent, noun) in gateways.chain(route.services.iter().map(|parent| (parent, ""))) {
         let listeners = Vec::from_iter(
             parent
                 .attachments
@@ -21,7 +22,7 @@ pub(super) fn route_status(ctx: &Context<'_>, object: &CustomObject) -> Option<V
                 .flatten()
                 .map(|one| one.listener.as_str()),
         );
-        let mut message = format!("attached to listener {}", listeners.join(", "));
+        let mut message = format!("attached to {noun}{}", listeners.join(", "));
         if !route.ignored().is_empty() {
             message = format!("{message}; without effect: {}", route.ignored().join(", "));
         }

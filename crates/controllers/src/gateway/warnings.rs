@@ -2,8 +2,8 @@
 //! class, or for a route without a Gateway.
 
 use serde_json::Value;
-use skep_api::{CustomObject, ObjectKey};
-use skep_net_gateway::{CONTROLLER, Gateway, GatewayKind, Route};
+use skep_api::{CustomObject, Node, ObjectKey};
+use skep_net_gateway::{CONTROLLER, Gateway, GatewayKind, Route, mesh};
 use skep_state::State;
 
 use super::conditions::listed;
@@ -53,6 +53,21 @@ fn of_route(state: &State, route: &CustomObject) -> Option<String> {
     missing
         .map(|key| format!("its parent, Gateway {key}, does not exist"))
         .or_else(|| of_entries(parents))
+        .or_else(|| older_node(state, route))
+}
+
+fn older_node(state: &State, route: &CustomObject) -> Option<String> {
+    if !mesh::has_service_parent(route) {
+        return None;
+    }
+    let node = state.list::<Node>(None).find(|node| {
+        node.older_agent_format()
+            .is_some_and(|format| format < mesh::SINCE)
+    })?;
+    Some(format!(
+        "has no effect for clients on node {}: upgrade skep there",
+        node.metadata.name
+    ))
 }
 
 fn of_entries(entries: &[Value]) -> Option<String> {

@@ -7,6 +7,7 @@ use std::{
 };
 
 use skep_api::mtls::SpiffeId;
+use skep_net_ingress::MeshProxy;
 use skep_net_plan::mesh::Peer;
 use skep_pki::WorkloadTls;
 use skep_sys::{Locked, with_causes};
@@ -88,6 +89,10 @@ impl Cluster for View {
 
     fn peer(&self, address: IpAddr) -> Peer {
         self.context.peer(address)
+    }
+
+    fn routes(&self) -> Option<&Arc<MeshProxy>> {
+        self.context.node.routes.proxy()
     }
 
     fn changes(&self) -> watch::Receiver<()> {

@@ -169,7 +169,7 @@ async fn accept(
 }
 
 async fn serve(
-    workload: &Workload,
+    workload: &Arc<Workload>,
     direction: Direction,
     stream: TcpStream,
     permit: Result<OwnedSemaphorePermit, Error>,

@@ -3,6 +3,7 @@
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use skep_api::mtls::SpiffeId;
+use skep_net_ingress::MeshProxy;
 use skep_net_kernel::Sockets;
 use skep_net_plan::mesh::{Peer, Policy};
 use skep_pki::WorkloadTls;
@@ -24,6 +25,8 @@ pub(crate) trait Cluster: Send + Sync + 'static {
     /// The owner of an address.
     fn peer(&self, address: IpAddr) -> Peer;
 
+    /// The proxy for HTTP routes, once the cluster has one.
+    fn routes(&self) -> Option<&Arc<MeshProxy>>;
     /// Signals that [`Cluster::tls`] or [`Cluster::peer`] may have new answers.
     fn changes(&self) -> watch::Receiver<()>;
 

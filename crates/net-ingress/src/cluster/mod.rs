@@ -5,6 +5,7 @@ mod gateways;
 mod guards;
 mod host;
 mod locations;
+mod mesh;
 mod rules;
 mod secrets;
 mod services;
@@ -22,6 +23,7 @@ use rustls::sign::CertifiedKey;
 use skep_api::{ConfigMap, Ingress, Kind, Object, ObjectKey};
 use skep_net_gateway::{Name, Plan};
 
+pub(crate) use self::mesh::MeshTables;
 use self::{
     classes::Classes,
     gateways::Gateways,

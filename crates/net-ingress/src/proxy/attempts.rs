@@ -136,7 +136,8 @@ impl Attempts<'_> {
         mut request: Request<Upload>,
         limits: Limits,
     ) -> Result<Proxied, Failure> {
-        let target = &Target::new(endpoint, self.protocol, self.options.backend_tls.as_ref());
+        let target = &mut Target::new(endpoint, self.protocol, self.options.backend_tls.as_ref());
+        target.dialer = self.worker.mesh.as_ref().map(|mesh| mesh.dialer.clone());
         let Some(wanted) = &self.upgrade else {
             let answer = self
                 .worker

@@ -34,8 +34,8 @@ use tokio_util::task::TaskTracker;
 use self::{context::RequestContext, direct::Direct, forwarded::Origin, gateway::Chosen};
 use crate::{
     report::Reporter,
-    routes::{Router, bare, path},
-    upstream::{Pool, Spool, Upload},
+    routes::{Router, bare, gateway::Rule, path},
+    upstream::{Dialer, Pool, Spool, Upload},
 };
 pub(crate) use datagrams::relay_datagrams;
 pub(crate) use entry::Entry;
@@ -68,6 +68,17 @@ pub(crate) struct Worker {
     pub(crate) proxy: Arc<Proxy>,
     pub(crate) pool: Pool,
     pub(crate) tasks: TaskTracker,
+    /// Set if the worker serves one connection of the mesh instead.
+    pub(crate) mesh: Option<MeshClient>,
+}
+
+/// Returns the rule for a request, and the length of the path that it has matched.
+type FindRule = dyn Fn(RequestHead<'_>) -> Option<(Arc<Rule>, usize)> + Send + Sync;
+
+/// The routes and the identity of a pod that has connected to a Service.
+pub(crate) struct MeshClient {
+    pub(crate) find: Box<FindRule>,
+    pub(crate) dialer: Dialer,
 }
 
 /// Handles a request.
@@ -110,10 +121,11 @@ pub(crate) async fn answer(
         method: method.as_str(),
         headers: request.headers(),
     };
-    let rule = match port
-        .map(|port| gateway::find(port.as_deref(), &client, head))
-        .transpose()
-    {
+    let found = match &worker.mesh {
+        Some(mesh) => Some(gateway::find_in_mesh(mesh, head)),
+        None => port.map(|port| gateway::find(port.as_deref(), &client, head)),
+    };
+    let rule = match found.transpose() {
         Ok(rule) => rule,
         Err(refusal) => return refusal.into_response(entry),
     };

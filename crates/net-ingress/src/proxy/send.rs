@@ -47,7 +47,7 @@ impl<'a> RequestContext<'a> {
             self.describe_error(StatusCode::SERVICE_UNAVAILABLE, request.headers_mut());
             (upstream, endpoints) = (fallback, fallback.endpoints());
         }
-        let protocol = options.protocol_for(&endpoints);
+        let protocol = self.protocol(options, &endpoints, request.version());
         let cookie = options
             .affinity
             .enabled
@@ -178,6 +178,15 @@ impl<'a> RequestContext<'a> {
         attempts.send(request).await.1
     }
 
+    /// In the mesh, an endpoint gets the version of HTTP that it would get without a route.
+    pub(super) fn protocol(self, options: &Options, endpoints: &Endpoints, version: Version) -> Protocol {
+        match self.worker.mesh {
+            Some(_) if version == Version::HTTP_2 => Protocol::Http2,
+            Some(_) => Protocol::Http,
+            None => options.protocol_for(endpoints),
+        }
+    }
+
     /// The service of the route, or that of its canary.
     fn upstream(self, headers: &HeaderMap) -> &'a Upstream {
         let canary = self.route.canary.as_ref();
@@ -212,8 +221,11 @@ impl<'a> RequestContext<'a> {
     /// Replaces the headers of the client's connection by those that describe the request's origin to a service.
     pub(super) fn introduce(self, headers: &mut HeaderMap) {
         hop::strip_request(headers);
-        self.origin.describe(headers, self.client, self.authority);
-        headers.insert(REQUEST_ID, self.id.clone());
+        // In the mesh, the endpoint sees the client's own address, and the client may be a proxy itself.
+        if self.worker.mesh.is_none() {
+            self.origin.describe(headers, self.client, self.authority);
+            headers.insert(REQUEST_ID, self.id.clone());
+        }
         headers.insert(HOST, self.authority.clone());
     }
 

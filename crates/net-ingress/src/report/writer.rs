@@ -47,6 +47,14 @@ impl Reporter {
         Ok(Self { items, lost })
     }
 
+    /// A reporter without an output or a thread.
+    pub(crate) fn discarding() -> Self {
+        Self {
+            items: sync_channel(0).0,
+            lost: Arc::default(),
+        }
+    }
+
     /// Queues a line, or drops it if the queue is full.
     pub(crate) fn emit(&self, report: &impl Serialize) {
         if self.items.try_send(Item::Line(line(report))).is_err() {

@@ -79,7 +79,7 @@ pub(super) async fn serve_terminated(
     }
 }
 
-pub(super) async fn serve_http1(
+pub(crate) async fn serve_http1(
     worker: Arc<Worker>,
     shutdown: Shutdown,
     socket: Socket,

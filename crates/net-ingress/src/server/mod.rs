@@ -13,6 +13,7 @@ mod thread;
 mod tls;
 
 pub(crate) use client::Client;
+pub(crate) use connection::serve_http1;
 pub(crate) use gateway_sockets::GatewaySockets;
 pub use handover::dismiss;
 pub(crate) use handover::{Successor, take_over};

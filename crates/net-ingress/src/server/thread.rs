@@ -96,6 +96,7 @@ impl Threads {
                     proxy: Arc::clone(proxy),
                     pool: Pool::default(),
                     tasks: tasks.clone(),
+                    mesh: None,
                 }),
                 shutdown: shutdown.child(),
                 tls: tls.clone(),

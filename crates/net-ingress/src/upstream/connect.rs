@@ -23,6 +23,9 @@ static HTTP2: LazyLock<Arc<ClientConfig>> = LazyLock::new(|| config(b"h2"));
 /// Where the endpoint refuses, or takes too long.
 pub(crate) async fn connect(target: &Target, is_http2: bool, limit: Duration) -> io::Result<Socket> {
     let connecting = async {
+        if let Some(dialer) = &target.dialer {
+            return dialer.dial(target.address).await;
+        }
         let stream = TcpStream::connect(target.address).await?;
         stream.set_nodelay(true)?;
         if !target.is_tls {

@@ -1,6 +1,7 @@
 //! Connection pools for endpoints. HTTP/1 connections serve one request at a time and are reused; HTTP/2 connections are shared.
 
 mod connect;
+mod dialer;
 mod endpoints;
 mod http1;
 mod http2;
@@ -13,6 +14,7 @@ mod verified_tls;
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 pub(crate) use connect::connect;
+pub use dialer::Dialer;
 pub(crate) use endpoints::{Canary, Endpoint, EndpointChoice, Endpoints, Upstream};
 use http::Request;
 pub(crate) use http1::{Idle, PooledConnection};
@@ -36,6 +38,8 @@ pub(crate) struct Target {
     /// The name that TLS asks for.
     name: Option<Arc<str>>,
     verified: Option<VerifiedTls>,
+    /// Takes the place of the proxy's own sockets and TLS.
+    pub(crate) dialer: Option<Dialer>,
 }
 
 impl Target {
@@ -45,6 +49,7 @@ impl Target {
             is_tls: protocol.is_tls(),
             name: endpoint.name.clone(),
             verified: verified.cloned(),
+            dialer: None,
         }
     }
 }

@@ -30,7 +30,22 @@ pub(super) fn served(page: &mut Page, state: &State, object: &CustomObject, now:
             Err(fault) => waits.push(format!("a listener that accepts it: {}", fault.message)),
         }
     }
-    if let Some(plan) = route.into_plan() {
+    let has_gateway = !locations.is_empty();
+    for parent in &route.services {
+        match &parent.attachments {
+            Ok(all) => locations.extend(
+                all.iter()
+                    .map(|one| format!("Service {}, {}", one.gateway, one.listener)),
+            ),
+            Err(fault) => waits.push(format!("a Service that accepts it: {}", fault.message)),
+        }
+    }
+    let plan = if has_gateway {
+        route.into_plan()
+    } else {
+        route.into_mesh_plan()
+    };
+    if let Some(plan) = plan {
         page.list(0, "Served At", locations);
         page.heading(0, "Rules As Served");
         for (index, rule) in plan.rules.iter().enumerate() {

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use skep_api::{Kind, Object, ObjectKey, Struct, convert, custom::GATEWAYS_SINCE};
-use skep_net_gateway::Plan;
+use skep_net_gateway::{Plan, mesh};
 use skep_net_plan::{
     facts::{PROXY_NAME, reduced},
     policy::ClusterPolicy,
@@ -83,6 +83,8 @@ impl Feed {
             Err(_) => (names, plans) = (self.all(state), BTreeSet::from_iter(skep_net_gateway::all(state))),
         }
         names.extend(plans.iter().map(|plan| (Plan::kind(), plan.to_key())));
+        let routes = plans.iter().filter(|plan| mesh::KINDS.contains(&plan.kind));
+        names.extend(routes.map(|route| (Plan::kind(), mesh::plan_key(route))));
         for name in names {
             self.refresh(state, name);
         }
@@ -100,7 +102,7 @@ impl Feed {
             let document = self
                 .documents
                 .get(name)
-                .filter(|_| with_secrets || name.0 != Kind::Secret && name.0 != Plan::kind())?;
+                .filter(|_| with_secrets || !is_only_for_proxies(name))?;
             document.content.clone()
         };
         let Some(cursor) = cursor.filter(|cursor| *cursor >= self.forgotten) else {
@@ -172,6 +174,9 @@ impl Feed {
 
     fn content(&self, state: &State, (kind, key): &Name) -> Option<Object> {
         if *kind == Plan::kind() {
+            if let Some(route) = mesh::route_of(key) {
+                return Plan::for_mesh(state, &route);
+            }
             let name = skep_net_gateway::Name::from_key(key).filter(|_| state.format() >= GATEWAYS_SINCE)?;
             return Some(Plan::of(state, &name)?.to_object(&name));
         }
@@ -217,6 +222,10 @@ fn for_agents(object: &Object) -> Option<Object> {
             .insert(PROXY_NAME.to_owned(), "resolver".to_owned());
     }
     Some(reduced)
+}
+
+fn is_only_for_proxies((kind, key): &Name) -> bool {
+    *kind == Kind::Secret || *kind == Plan::kind() && mesh::route_of(key).is_none()
 }
 
 fn removal((kind, key): &Name) -> Removal {

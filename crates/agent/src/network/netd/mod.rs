@@ -82,14 +82,13 @@ impl Netd {
     pub(super) fn put(&self, object: Object) {
         let mut state = self.state.locked();
         state.is_needed |= NetdCommand::is_balanced(&object);
-        if NetdCommand::wants(object.kind()) {
-            state.send(&NetdCommand::Put(object));
+        if let Some(command) = NetdCommand::for_change(object) {
+            state.send(&command);
         }
     }
 
     pub(super) fn remove(&self, kind: Kind, key: ObjectKey) {
-        if NetdCommand::wants(kind) {
-            let command = NetdCommand::Remove(kind.as_str().to_owned(), key.namespace, key.name);
+        if let Some(command) = NetdCommand::for_removal(kind, key) {
             self.state.locked().send(&command);
         }
     }
@@ -257,11 +256,8 @@ impl State {
 
     fn send_facts(&self, planner: &Planner) {
         self.send(&NetdCommand::Snapshot(planner.settings().clone()));
-        let objects = planner
-            .facts()
-            .objects()
-            .filter(|object| NetdCommand::wants(object.kind()));
-        objects.for_each(|object| self.send(&NetdCommand::Put(object)));
+        let commands = planner.facts().objects().filter_map(NetdCommand::for_change);
+        commands.for_each(|command| self.send(&command));
         self.send(&NetdCommand::Commit);
     }
 

@@ -17,6 +17,7 @@ use skep_net_gateway::{
 };
 use skep_sys::RwLocked;
 
+pub(super) use self::rules::PAUSE_MAX;
 use self::rules::{Installed, RuleBuilder};
 use super::services::Services;
 use crate::{
@@ -113,11 +114,21 @@ impl Gateways {
                     .collect(),
                 !self.gateways.is_empty(),
             );
-            self.tables
-                .0
-                .retain(|_, rules| Arc::strong_count(rules) > 1 || !rules.read_locked().is_empty());
+            self.drop_unused_tables();
         }
         notices
+    }
+
+    pub(super) fn drop_unused_tables(&mut self) {
+        self.tables
+            .0
+            .retain(|_, rules| Arc::strong_count(rules) > 1 || !rules.read_locked().is_empty());
+    }
+
+    /// The rules of a listener, if it has any.
+    pub(super) fn rules(&self, gateway: &ObjectKey, listener: String) -> Option<Rules> {
+        let rules = self.tables.0.get(&(gateway.clone(), listener))?;
+        (!rules.read_locked().is_empty()).then(|| Arc::clone(rules))
     }
 
     /// The failures of routes that are due to be reported.

@@ -23,7 +23,7 @@ use crate::{
 };
 
 /// The longest pause of a backend if a rule states no timeout: streams and WebSockets are quiet for long.
-const PAUSE_MAX: Duration = Duration::from_secs(3600);
+pub(crate) const PAUSE_MAX: Duration = Duration::from_secs(3600);
 
 /// A route as it is in the tables.
 pub(super) struct Installed {

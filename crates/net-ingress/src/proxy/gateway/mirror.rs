@@ -38,7 +38,7 @@ impl RequestContext<'_> {
             let (Some(mut copy), Ok(permit)) = (Upload::copy(request), PERMITS.try_acquire()) else {
                 break;
             };
-            let protocol = route.options.protocol_for(&route.upstream.endpoints());
+            let protocol = self.protocol(&route.options, &route.upstream.endpoints(), request.version());
             self.introduce(copy.headers_mut());
             edits::replace(copy.headers_mut(), changes.iter().cloned());
             if address(&mut copy, None, protocol).is_none() {

@@ -14,8 +14,8 @@ use skep_net_gateway::{GatewayKind, RequestHead, nginx::HeaderEffect, plan::Prot
 use tokio::time::timeout;
 
 use super::{
-    Reply, attempts::Proxied, context::RequestContext, direct::Direct, edits::Edits, entry::Entry, forwarded,
-    hop,
+    MeshClient, Reply, attempts::Proxied, context::RequestContext, direct::Direct, edits::Edits,
+    entry::Entry, forwarded, hop,
 };
 use crate::{
     routes::gateway::{Backend, Filter, HeaderEdit, Port, Rule},
@@ -50,6 +50,17 @@ pub(super) fn find(
     listener.find(request).ok_or(Direct::refuse(
         StatusCode::NOT_FOUND,
         "No route of the Gateway matches this request.",
+    ))
+}
+
+/// As [`find`], among the routes of a Service.
+pub(super) fn find_in_mesh(
+    mesh: &MeshClient,
+    request: RequestHead<'_>,
+) -> Result<(Arc<Rule>, usize), Direct> {
+    (mesh.find)(request).ok_or(Direct::refuse(
+        StatusCode::NOT_FOUND,
+        "No route of the Service matches this request.",
     ))
 }
 
