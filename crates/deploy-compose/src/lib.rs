@@ -24,3 +24,4 @@ pub use site::{
     Adopted, Directory, ExistingClaim, ExistingNetwork, ExistingService, ExistingWorkload, Site,
     Surroundings, Upload,
 };
+pub use skep_net_plan::attachment::definition_kind as network_definition_kind;

@@ -28,7 +28,7 @@ impl Converter<'_> {
             let host = &self.by_key[service.host];
             let mut usable = networks::keys(host)
                 .into_iter()
-                .filter(|key| self.obstacle(host, key).is_none());
+                .filter(|key| !self.is_attached(key) && self.obstacle(host, key).is_none());
             usable.any(|key| self.needs(service, key))
         })
     }
@@ -84,6 +84,9 @@ impl Converter<'_> {
             .into_iter()
             .filter(|_| service.host == service.key)
         {
+            if self.is_attached(key) {
+                continue;
+            }
             if let Some(obstacle) = self.obstacle(service, key) {
                 self.report_losses(service, key, &obstacle);
             } else if self.uses_engine_networks {
@@ -125,7 +128,7 @@ impl Converter<'_> {
         }
     }
 
-    fn engine_network(&mut self, service: &Service<'_>, key: &str) -> EngineNetwork {
+    pub(super) fn engine_network(&mut self, service: &Service<'_>, key: &str) -> EngineNetwork {
         let definition = &self.project.root["networks"][key];
         let configs = definition["ipam"]["config"]
             .items()
@@ -182,7 +185,10 @@ impl Converter<'_> {
     }
 }
 
-fn fixed_addresses<'a>(service: &Service<'a>, key: &str) -> impl Iterator<Item = &'a Node> + use<'a> {
+pub(super) fn fixed_addresses<'a>(
+    service: &Service<'a>,
+    key: &str,
+) -> impl Iterator<Item = &'a Node> + use<'a> {
     let network = &service.node["networks"][key];
     [&network["ipv4_address"], &network["ipv6_address"]]
         .into_iter()

@@ -1,5 +1,6 @@
 //! From a [`Project`] to the objects of a [`Stack`]. Each module converts one group of a service's keys.
 
+mod attachments;
 mod binds;
 mod build;
 mod container;
@@ -135,7 +136,12 @@ pub fn convert(
     converter.emit(&at, Kind::Namespace, &options.name, json!({}));
     let names = converter.discovery();
     for service in &services {
-        unsupported::service(service.node, converter.report);
+        let attached = Vec::from_iter(
+            networks::keys(service)
+                .into_iter()
+                .filter(|key| converter.is_attached(key)),
+        );
+        unsupported::service(service.node, &attached, converter.report);
     }
     let mut pods = converter.pods();
     converter.assign_homes(&mut pods);

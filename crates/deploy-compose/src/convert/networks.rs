@@ -83,6 +83,12 @@ impl Converter<'_> {
             .into()
     }
 
+    /// True if the network's services get a second interface. An external network is one of the engine, whatever its driver.
+    pub(super) fn is_attached(&self, key: &str) -> bool {
+        let network = &self.project.root["networks"][key];
+        matches!(network["driver"].str(), "macvlan" | "ipvlan") && !network["external"].is_true()
+    }
+
     /// True if the file names a network, so that other projects may mean the same.
     pub(super) fn is_shared_network(&self, key: &str) -> bool {
         let network = &self.project.root["networks"][key];
@@ -117,7 +123,9 @@ impl Converter<'_> {
 
     fn check_network(&mut self, key: &str) {
         let network = &self.project.root["networks"][key];
-        unsupported::network(network, self.uses_engine_networks, self.report);
+        if !self.is_attached(key) {
+            unsupported::network(network, self.uses_engine_networks, self.report);
+        }
         if self.engine_name(key) == "host" {
             self.report.error(
                 &network.at,

@@ -91,10 +91,8 @@ impl Converter<'_> {
         {
             return;
         }
-        for error in admit::decode(object.clone(), Validation::Strict)
-            .err()
-            .unwrap_or_default()
-        {
+        let decoded = (!kind.is_custom()).then(|| admit::decode(object.clone(), Validation::Strict));
+        for error in decoded.and_then(Result::err).unwrap_or_default() {
             self.report
                 .error(at, format!("its {kind} would be invalid: {error}"));
         }

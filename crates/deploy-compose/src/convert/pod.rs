@@ -80,6 +80,10 @@ impl Converter<'_> {
         all[NETWORK_OPTIONS] =
             json!((network != NetworkOptions::default()).then(|| json!(network).to_string()));
         all[super::MOUNTED_FILES] = json!(self.mounted_files(pod));
+        if let Some(networks) = self.attachments(host) {
+            all[skep_net_plan::attachment::NETWORKS] = networks.into();
+            all["skep.io/networks-hash"] = self.attachments_hash(host).into();
+        }
         all[STAYS_WITH] = json!(homes::reason(pod));
         json!({"metadata": {"labels": labels, "annotations": all}, "spec": spec})
     }

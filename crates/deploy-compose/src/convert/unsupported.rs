@@ -48,11 +48,7 @@ const SERVICE: &[Rule] = &[
         "containers get the engine's default",
     ),
     ("pull_refresh_after", Warning, "write `pull_policy: always`"),
-    (
-        "mac_address networks.*.mac_address networks.*.interface_name networks.*.link_local_ips",
-        Warning,
-        INTERFACES,
-    ),
+    ("networks.*.link_local_ips", Warning, INTERFACES),
     (
         "networks.*.driver_opts networks.*.priority networks.*.gw_priority",
         Warning,
@@ -130,8 +126,20 @@ const CONTENT: &[Rule] = &[(
     "give the final content with `file` or `environment`",
 )];
 
-pub(super) fn service(node: &Node, report: &mut Report) {
+/// `attached` has the keys of the networks on which the service has a second interface.
+pub(super) fn service(node: &Node, attached: &[&str], report: &mut Report) {
     apply(SERVICE, node, report);
+    let others = node["networks"]
+        .entries()
+        .filter(|(key, _)| !attached.contains(key))
+        .map(|(_, network)| network);
+    for holder in attached.is_empty().then_some(node).into_iter().chain(others) {
+        apply(
+            &[("mac_address interface_name", Warning, INTERFACES)],
+            holder,
+            report,
+        );
+    }
     for mount in node["volumes"]
         .items()
         .iter()
@@ -149,7 +157,7 @@ pub(super) fn network(node: &Node, is_of_engine: bool, report: &mut Report) {
     if !matches!(node["driver"].str(), "" | "bridge" | "overlay") {
         report.error(
             &node["driver"].at,
-            "not supported: write overlay, and publish `ports` or use `network_mode: host`",
+            "not supported: write bridge, overlay, macvlan or ipvlan",
         );
     }
 }

@@ -62,7 +62,8 @@ impl Deploy<'_> {
         let mut kinds = [&WORKLOADS[..], &NETWORK, &CONTENT, &STORAGE].concat();
         kinds.retain(|kind| kind.namespaced() || wanted.iter().any(|item| item.id.kind == *kind));
         let live = inventory::list(self.ctx, &kinds, self.stack, "").await?;
-        Ok(namespace.into_iter().chain(live).collect())
+        let definitions = inventory::network_definitions(self.ctx, self.stack, "").await?;
+        Ok(namespace.into_iter().chain(live).chain(definitions).collect())
     }
 
     /// Apart from the namespace, nothing is written until the server has accepted a dry run. Replacements cannot be tried

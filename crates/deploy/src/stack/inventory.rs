@@ -159,6 +159,11 @@ impl Item {
         kinds.contains(&self.id.kind)
     }
 
+    /// True for the NetworkAttachmentDefinition of a macvlan or ipvlan network.
+    pub(super) fn is_network_definition(&self) -> bool {
+        self.id.kind == skep_deploy_compose::network_definition_kind()
+    }
+
     /// True if any of its values is this text.
     pub(super) fn mentions(&self, name: &str) -> bool {
         mentions(&self.object, name)
@@ -262,6 +267,27 @@ pub(super) async fn of_stack(ctx: &Context, kinds: &[Kind], stack: &str) -> anyh
         result => errors::if_permitted(result).map(Option::unwrap_or_default),
     };
     Ok(try_join_all(kinds.iter().map(of_kind)).await?.concat())
+}
+
+/// The NetworkAttachmentDefinitions of a namespace; none if the server is too old for them, or the user may not list them.
+pub(super) async fn network_definitions(
+    ctx: &Context,
+    stack: &str,
+    selector: &str,
+) -> anyhow::Result<Vec<Item>> {
+    match list(
+        ctx,
+        &[skep_deploy_compose::network_definition_kind()],
+        stack,
+        selector,
+    )
+    .await
+    {
+        Err(error) if matches!(ErrorKind::of(&error), ErrorKind::NotFound | ErrorKind::Forbidden) => {
+            Ok(Vec::new())
+        }
+        result => result,
+    }
 }
 
 /// The label selector of a stack's objects.

@@ -95,6 +95,7 @@ impl Services<'_> {
         };
         for item in &items {
             let is_needed = is_used(&item)
+                || item.is_network_definition()
                 || item.id.kind == Kind::Namespace && self.all.is_empty()
                 || item.is_any(&STORAGE)
                     && items

@@ -101,14 +101,15 @@ pub(super) fn ended<'a>(stack: &str, wanted: &[Item], live: &'a [Item], prune: b
     replaced.chain(pruned).map(|old| old.id.name.as_str()).collect()
 }
 
-/// The stack's Services and policies that neither the files nor the `kept` orphans need.
+/// The stack's Services, policies and networks that neither the files nor the `kept` orphans need.
 pub(super) fn unused_network<'a>(
     stack: &str,
     wanted: &[Item],
     live: &'a [Item],
     kept: &[&Item],
 ) -> Vec<&'a Item> {
-    let network = unwanted(stack, wanted, live).filter(|old| old.is_any(&NETWORK));
+    let network = unwanted(stack, wanted, live)
+        .filter(|old| old.is_any(&NETWORK) || old.is_network_definition() && kept.is_empty());
     network
         .filter(|old| {
             !kept

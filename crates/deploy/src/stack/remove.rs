@@ -34,12 +34,20 @@ pub async fn remove(ctx: &Context, stack: &str, options: RemoveOptions) -> anyho
     let kinds = [&[Kind::Namespace][..], &WORKLOADS, &NETWORK, &CONTENT, &STORAGE].concat();
     let mut own = inventory::of_stack(ctx, &kinds, stack).await?;
     own.retain(|item| item.id.kind != Kind::Namespace || item.id.name == stack);
+    own.extend(inventory::network_definitions(ctx, stack, &inventory::selector(stack)).await?);
     let one_offs = format!("{},{ONE_OFF}", inventory::selector(stack));
     let pods = inventory::list(ctx, &[Kind::Pod], stack, &one_offs).await;
     // The pods that a user may not list still go with their workloads.
     own.extend(errors::if_permitted(pods)?.unwrap_or_default());
     delete(options, ctx, &own, &[&WORKLOADS[..], &[Kind::Pod]].concat()).await?;
     delete(options, ctx, &own, &[NETWORK, CONTENT].concat()).await?;
+    delete(
+        options,
+        ctx,
+        &own,
+        &[skep_deploy_compose::network_definition_kind()],
+    )
+    .await?;
     if !options.dry_run {
         super::surroundings::remove_networks(ctx, stack, &own).await?;
     }
