@@ -1,12 +1,9 @@
 //! Admission that depends on the author of a write: nobody grants permissions that they do not hold.
 
-use skep_api::{
-    Application, ClusterRole, CredentialReference, Kind, Object, ObjectKey, Pod, PolicyRule, RoleRef,
-    SecretSource,
-};
+use skep_api::{Application, ClusterRole, Kind, Object, ObjectKey, Pod, PolicyRule, RoleRef};
 use skep_state::State;
 
-use crate::{Attributes, Caller, User, allows, application, rbac, rule, signing_request};
+use crate::{Attributes, Caller, User, allows, application, rbac, rule, secret_sources, signing_request};
 
 /// The most single permissions of a role that are compared with those of its author.
 const PERMISSIONS_MAX: usize = 20_000;
@@ -38,7 +35,8 @@ pub fn admit(
             application::check(state, user, live, new)
         }
         (_, Object::Application(new)) => application::check(state, user, &Application::default(), new),
-        (_, Object::SecretSource(source)) => check_credential(state, user, source),
+        (_, Object::SecretSource(source)) => secret_sources::check_source(state, user, source),
+        (_, Object::Custom(new)) => secret_sources::check_custom(state, user, new),
         (_, Object::Role(role)) => check_role(state, user, Kind::Role, &role.metadata.key(), &role.rules),
         (Some(Object::ClusterRole(live)), Object::ClusterRole(new)) => {
             cluster_role(state, user, Some(live), new)
@@ -74,17 +72,6 @@ fn keep_account(live: &Pod, new: &mut Pod) {
     }
     if new.image_pull_secrets.is_empty() {
         new.image_pull_secrets.clone_from(&live.image_pull_secrets);
-    }
-}
-
-/// The author chooses the URL that the credential is sent to.
-fn check_credential(state: &State, user: &User, source: &SecretSource) -> Result<(), String> {
-    match source.spec.credential().map(CredentialReference::secret) {
-        Some(key) if !allows(state, user, &Attributes::object("get", Kind::Secret, &key)) => Err(format!(
-            "spec.vault: user {:?} cannot get the Secret {key}, which the source would send to Vault",
-            user.name
-        )),
-        _ => Ok(()),
     }
 }
 

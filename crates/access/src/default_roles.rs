@@ -27,7 +27,10 @@ const WORKLOADS: Resources = &[
     ("", "replicationcontrollers replicationcontrollers/scale"),
     ("autoscaling", "horizontalpodautoscalers"),
     ("batch", "cronjobs jobs"),
+    ("bitnami.com", "sealedsecrets"),
     ("cert-manager.io", "certificates issuers"),
+    ("external-secrets.io", "externalsecrets secretstores"),
+    ("generators.external-secrets.io", "passwords"),
     ("events.k8s.io", "events"),
     (
         "gateway.networking.k8s.io",
@@ -79,6 +82,7 @@ const INFRASTRUCTURE: Resources = &[
     ("", "nodes persistentvolumes"),
     ("apiextensions.k8s.io", "customresourcedefinitions"),
     ("cert-manager.io", "clusterissuers"),
+    ("external-secrets.io", "clustersecretstores"),
     ("gateway.networking.k8s.io", "gatewayclasses"),
     ("networking.k8s.io", "ingressclasses"),
     ("metallb.io", "ipaddresspools l2advertisements"),

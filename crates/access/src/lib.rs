@@ -19,6 +19,7 @@ pub mod oidc;
 mod rbac;
 pub mod review;
 mod rule;
+mod secret_sources;
 mod signing_request;
 mod standard_roles;
 pub mod token;

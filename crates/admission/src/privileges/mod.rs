@@ -9,6 +9,7 @@ mod certificates;
 mod gateway;
 mod hosts;
 mod ingress;
+mod secret_store;
 mod service;
 mod warnings;
 
@@ -17,7 +18,7 @@ use std::{
     rc::Rc,
 };
 
-use skep_api::{ApplicationSource, FieldError, Kind, Object, Reason};
+use skep_api::{ApplicationSource, FieldError, Kind, Object, Reason, secret_operators::OperatorKind};
 use skep_net_plan::attachment::definition_kind;
 use skep_state::State;
 
@@ -26,7 +27,7 @@ pub use self::warnings::warnings;
 use crate::grants::{self, Grants, Setting};
 
 /// The kinds that have privileges, or grant them.
-pub fn kinds() -> [Kind; 8] {
+pub fn kinds() -> [Kind; 9] {
     let gateway = skep_net_gateway::GatewayKind::Gateway.kind();
     [
         Kind::Service,
@@ -37,6 +38,7 @@ pub fn kinds() -> [Kind; 8] {
         Kind::Namespace,
         gateway,
         definition_kind(),
+        OperatorKind::SecretStore.kind(),
     ]
 }
 
@@ -181,6 +183,9 @@ fn ungranted(state: &State, hosts: &Hosts<'_>, object: &Object) -> Vec<Privilege
             ))
         }
         Object::Custom(_) if object.kind() == definition_kind() => vec![attachment::privilege(object)],
+        Object::Custom(store) if store.kind == OperatorKind::SecretStore.kind() => {
+            secret_store::privileges(state, store)
+        }
         Object::Custom(_) => gateway::privileges(state, hosts, object),
         _ => Vec::new(),
     };
