@@ -35,13 +35,7 @@ impl EventNote {
     }
 
     /// An event about an object of any kind.
-    pub(crate) fn about(
-        object: &Object,
-        r#type: EventType,
-        component: &str,
-        reason: &str,
-        message: String,
-    ) -> Self {
+    pub fn about(object: &Object, r#type: EventType, component: &str, reason: &str, message: String) -> Self {
         Self::new((object.kind(), object.meta()), r#type, component, reason, message)
     }
 

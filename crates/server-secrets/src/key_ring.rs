@@ -9,7 +9,7 @@ use skep_state::{Change, State};
 use crate::{Data, PrivateKey, PublicKey, SealingError};
 
 const CURRENT: &str = "current";
-const PEM_END: &str = "-----END PRIVATE KEY-----";
+const PEM_BEGIN: &str = "-----BEGIN ";
 
 /// As many fit into a Secret with room to spare.
 const KEYS_MAX: usize = 256;
@@ -56,12 +56,13 @@ impl KeyRing {
         names.into_iter().filter_map(|name| self.text(name)).collect()
     }
 
-    /// Adds the keys of an [export](Self::export). The current key stays, if there is one.
+    /// Adds the keys of an [export](Self::export), or those of Sealed Secrets. The current key stays, if there is one.
     ///
     /// # Errors
     /// If a key is invalid, or the ring is full.
     pub fn import(&mut self, pem: &str) -> Result<(), SealingError> {
-        let blocks: Vec<&str> = pem.trim().split_inclusive(PEM_END).collect();
+        let blocks = pem.split(PEM_BEGIN).skip(1);
+        let blocks = Vec::from_iter(blocks.filter(|block| !block.starts_with("CERTIFICATE")));
         match blocks.len() {
             0 => return Err(SealingError::PrivateKey),
             1..=KEYS_MAX => {}
@@ -70,7 +71,7 @@ impl KeyRing {
         blocks
             .into_iter()
             .rev()
-            .try_for_each(|block| self.insert(&PrivateKey::from_pem(block)?))
+            .try_for_each(|block| self.insert(&PrivateKey::from_pem(&format!("{PEM_BEGIN}{block}"))?))
     }
 
     /// Decrypts all values of a SealedSecret.
@@ -111,17 +112,27 @@ impl KeyRing {
         ObjectKey::new("kube-system", SEALING_KEYS_NAME)
     }
 
-    /// The first key becomes the current one.
+    /// The first key that can seal becomes the current one.
     fn insert(&mut self, key: &PrivateKey) -> Result<(), SealingError> {
         let id = key.public().id();
         let data = &mut self.0.data;
         data.insert(format!("{id}.pem"), STANDARD.encode(key.to_pem()));
-        data.entry(CURRENT.to_owned())
-            .or_insert_with(|| STANDARD.encode(id));
+        if key.can_seal() {
+            data.entry(CURRENT.to_owned())
+                .or_insert_with(|| STANDARD.encode(id));
+        }
         if data.len() - 1 > KEYS_MAX {
             return Err(SealingError::TooManyKeys(KEYS_MAX));
         }
         Ok(())
+    }
+
+    pub(crate) fn all(&self) -> Vec<PrivateKey> {
+        self.0
+            .data
+            .keys()
+            .filter_map(|name| self.private(name.strip_suffix(".pem")?))
+            .collect()
     }
 
     fn private(&self, id: &str) -> Option<PrivateKey> {

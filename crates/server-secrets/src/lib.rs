@@ -3,14 +3,18 @@
 //! [`Sources`] and [`KeyRing`] produce [`Data`], [`secret_change`] turns it into a write, and [`Schedule`] says which object is
 //! due. The leader connects them. Errors end up in statuses and events, so none of them contains a secret value.
 
+mod aws;
 mod content;
 mod directory;
+mod hex;
 mod key_ring;
+pub mod operators;
 mod program;
 mod schedule;
 mod sealing;
 mod sources;
 mod target;
+mod template;
 mod vault;
 
 pub use key_ring::KeyRing;

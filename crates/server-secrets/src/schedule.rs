@@ -2,10 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use skep_api::{ExternalSecret, Kind, Object, ObjectKey, Resource, Secret, SecretSource, Time};
+use skep_api::{CustomObject, ExternalSecret, Kind, Object, ObjectKey, Resource, Secret, SecretSource, Time};
 use skep_state::{State, StateEvent};
 
-use crate::KeyRing;
+use crate::{
+    KeyRing,
+    operators::{wakes, writers_of},
+};
 
 const GENERATORS: [Kind; 2] = [Kind::ExternalSecret, Kind::SealedSecret];
 
@@ -36,6 +39,7 @@ impl Schedule {
             Some(Ok(events)) => events.for_each(|event| self.on_event(state, event, now)),
             Some(Err(_)) | None => {
                 self.written.clear();
+                self.wake_each(wakes::all(state), now);
                 for kind in GENERATORS {
                     self.wake_all(state, kind, now);
                 }
@@ -89,6 +93,7 @@ impl Schedule {
     }
 
     fn on_event(&mut self, state: &State, event: &StateEvent, now: Time) {
+        self.on_operator_event(state, event, now);
         match event.kind {
             Kind::ExternalSecret | Kind::SealedSecret if is_edit(event) => {
                 self.set(
@@ -105,6 +110,22 @@ impl Schedule {
         }
     }
 
+    fn on_operator_event(&mut self, state: &State, event: &StateEvent, now: Time) {
+        match event.kind {
+            Kind::Custom(_) if !is_edit(event) => return,
+            Kind::Custom(_) if event.after.is_none() => self.set((event.kind, (*event.key).clone()), None),
+            Kind::Custom(_) | Kind::Secret | Kind::ConfigMap | Kind::ServiceAccount | Kind::Namespace => {}
+            _ => return,
+        }
+        self.wake_each(wakes::by_edit(state, event.kind, &event.key), now);
+    }
+
+    fn wake_each(&mut self, objects: Vec<&CustomObject>, now: Time) {
+        for object in objects {
+            self.set((object.kind, object.metadata.key()), Some(now));
+        }
+    }
+
     fn on_secret(&mut self, state: &State, event: &StateEvent, now: Time) {
         let key = &*event.key;
         let [before, after] = [&event.before, &event.after]
@@ -118,8 +139,8 @@ impl Schedule {
         for source in state.list::<SecretSource>(None) {
             if source
                 .spec
-                .credential()
-                .is_some_and(|credential| credential.secret() == *key)
+                .credentials()
+                .any(|credential| credential.secret() == *key)
             {
                 self.wake_readers(state, &source.metadata.name, now);
             }
@@ -133,8 +154,12 @@ impl Schedule {
     }
 
     fn wake_generators(&mut self, state: &State, event: &StateEvent, now: Time) {
-        for kind in GENERATORS {
-            let name = (kind, (*event.key).clone());
+        let own = GENERATORS.map(|kind| (kind, (*event.key).clone()));
+        let writers = writers_of(state, &event.key).into_iter();
+        for name in writers
+            .map(|writer| (writer.kind, writer.metadata.key()))
+            .chain(own)
+        {
             if self.written.remove(&name) == Some(event.revision) {
                 continue;
             }
@@ -142,7 +167,7 @@ impl Schedule {
                 // Of two changes, one is another writer's.
                 changes.truncate(1);
                 changes.push(event.revision);
-            } else if state.object(kind, &event.key).is_some() {
+            } else if state.object(name.0, &name.1).is_some() {
                 self.set(name, Some(now));
             }
         }

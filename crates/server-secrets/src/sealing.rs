@@ -3,21 +3,28 @@
 //! A sealed value is `KEY_ID:base64(wrapped key, ciphertext, tag)`. The associated data is `NAMESPACE/NAME/KEY`, so a
 //! value that is copied into another object does not open.
 
+use std::ops::RangeInclusive;
+
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use rand::rngs::SysRng;
 use ring::{
     aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey},
-    digest::{SHA256, digest},
     rand::SystemRandom,
 };
 use rsa::{
+    oaep::Oaep,
+    pkcs1::DecodeRsaPrivateKey,
     pkcs8::{DecodePrivateKey, DecodePublicKey, EncodePrivateKey, EncodePublicKey, LineEnding},
     sha2::Sha256,
     traits::PublicKeyParts,
 };
 use skep_api::ObjectKey;
 
+use crate::hex;
+
 const KEY_BITS: usize = 3072;
+/// The sizes of keys that only open values. Those of Sealed Secrets have 4096 bits by default.
+const IMPORTED_BITS: RangeInclusive<usize> = 2048..=4096;
 const ID_BYTES: usize = 8;
 
 /// The key that values are sealed with. Not confidential.
@@ -34,7 +41,9 @@ pub enum SealingError {
     #[error("not a public sealing key: use the output of `skep sealing-key show`")]
     PublicKey,
     /// The text is not a list of private sealing keys.
-    #[error("not a backup of sealing keys: use the output of `skep sealing-key export`")]
+    #[error(
+        "not a backup of sealing keys: use the output of `skep sealing-key export`, or RSA keys of Sealed Secrets with 2048 to 4096 bits"
+    )]
     PrivateKey,
     /// The limit of keys is reached.
     #[error("a cluster has at most {0} sealing keys")]
@@ -77,11 +86,7 @@ impl PublicKey {
     /// A short fingerprint, in hex.
     pub fn id(&self) -> String {
         let der = self.0.to_public_key_der().expect("a valid key can be encoded");
-        let hash = digest(&SHA256, der.as_bytes());
-        hash.as_ref()[..ID_BYTES]
-            .iter()
-            .map(|byte| format!("{byte:02x}"))
-            .collect()
+        hex::sha256(der.as_bytes())[..2 * ID_BYTES].to_owned()
     }
 
     /// Encrypts the value for one key of one Secret.
@@ -127,7 +132,8 @@ impl PrivateKey {
 
     pub(crate) fn from_pem(pem: &str) -> Result<Self, SealingError> {
         let key = rsa::PrivateKey::from_pkcs8_pem(pem.trim()).ok();
-        key.filter(has_right_size)
+        key.or_else(|| rsa::PrivateKey::from_pkcs1_pem(pem.trim()).ok())
+            .filter(|key| IMPORTED_BITS.contains(&(key.size() * 8)))
             .map(Self)
             .ok_or(SealingError::PrivateKey)
     }
@@ -151,6 +157,27 @@ impl PrivateKey {
             .open_in_place(nonce(), scope(secret, key), body)
             .ok()?;
         Some(value.to_vec())
+    }
+
+    /// Opens a value of kubeseal: the length of the wrapped key in two bytes, that key, and the ciphertext. Its scope is the label
+    /// of OAEP. A value of `skep seal` does not open this way, since its tag covers associated data.
+    pub(crate) fn open_kubeseal(&self, label: &str, sealed: &[u8]) -> Option<Vec<u8>> {
+        let (length, rest) = sealed.split_first_chunk()?;
+        let (wrapped, body) = rest.split_at_checked(u16::from_be_bytes(*length).into())?;
+        let padding = Oaep::<Sha256>::new_with_label(label.as_bytes());
+        let data_key = self.0.decrypt_blinded(&mut SysRng, padding, wrapped).ok()?;
+        let mut body = body.to_vec();
+        Some(
+            cipher(&data_key)?
+                .open_in_place(nonce(), Aad::empty(), &mut body)
+                .ok()?
+                .to_vec(),
+        )
+    }
+
+    /// False for a key whose public half `skep seal` does not take.
+    pub(crate) fn can_seal(&self) -> bool {
+        has_right_size(&self.0)
     }
 }
 

@@ -8,7 +8,10 @@ use std::{
 };
 
 use skep_access::is_cluster_key;
-use skep_api::{ExternalSecret, ObjectKey, Secret, SecretSource, VaultSource, validate::CONFIG_BYTES_MAX};
+use skep_api::{
+    AwsSource, CredentialReference, ExternalSecret, ObjectKey, Secret, SecretSource,
+    validate::CONFIG_BYTES_MAX,
+};
 use skep_state::State;
 use skep_sys::Locked;
 use tokio::{
@@ -16,13 +19,18 @@ use tokio::{
     time::{Instant, timeout_at},
 };
 
-use crate::{Data, Transport, content, directory, program, vault::Vault};
+use crate::{
+    Data, Transport,
+    aws::Aws,
+    content, directory, program,
+    vault::{Vault, VaultSettings},
+};
 
 /// For all reads of one ExternalSecret.
-const TIMEOUT: Duration = Duration::from_secs(30);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The most bytes that are read for one ExternalSecret.
-const READ_BYTES_MAX: usize = 8 * CONFIG_BYTES_MAX;
+pub(crate) const READ_BYTES_MAX: usize = 8 * CONFIG_BYTES_MAX;
 
 /// The directories and programs of this machine that its administrator has opened to SecretSources.
 #[derive(Clone, Debug, Default)]
@@ -36,9 +44,9 @@ pub struct LocalSources {
 /// Reads from SecretSources, and keeps their logins.
 pub struct Sources {
     local: LocalSources,
-    http: Box<dyn Transport>,
-    /// By the source's uid.
-    vaults: Mutex<BTreeMap<String, Arc<Vault>>>,
+    pub(crate) http: Box<dyn Transport>,
+    /// By the source's uid, and the namespace of its credentials.
+    vaults: Mutex<BTreeMap<(String, String), Arc<Vault>>>,
 }
 
 /// Why the values of an ExternalSecret are not available.
@@ -123,13 +131,16 @@ impl Sources {
     ) -> Result<Vec<u8>, String> {
         let spec = &source.spec;
         if let Some(vault) = &spec.vault {
-            return self
-                .vault(state, source, vault)?
-                .read(&*self.http, path, version)
-                .await;
+            let reference = spec.credential().ok_or("the source names no credential")?;
+            let settings = VaultSettings::of_source(vault, credential(state, reference)?);
+            let client = self.vault(state, &source.metadata.uid, "", settings);
+            return client.read(&*self.http, &vault.mount, path, version).await;
         }
         if version.is_some() {
             return Err("only Vault has versions: remove `version`".to_owned());
+        }
+        if let Some(aws) = &spec.aws {
+            return aws_client(state, aws)?.read(&*self.http, path, "").await;
         }
         let content = if spec.program.is_empty() {
             let allowed = self.local.directories.clone();
@@ -144,22 +155,38 @@ impl Sources {
     }
 
     /// A changed source gets a new client, so that a token only goes to the server that issued it.
-    fn vault(&self, state: &State, source: &SecretSource, spec: &VaultSource) -> Result<Arc<Vault>, String> {
-        let credential = credential(state, source)?;
+    /// `namespace` is empty unless each namespace has credentials of its own.
+    pub(crate) fn vault(
+        &self,
+        state: &State,
+        uid: &str,
+        namespace: &str,
+        settings: VaultSettings,
+    ) -> Arc<Vault> {
+        let key = (uid.to_owned(), namespace.to_owned());
         let mut vaults = self.vaults.locked();
-        let known = vaults.get(&source.metadata.uid);
-        if let Some(vault) = known.filter(|vault| vault.source == *spec && vault.credential == credential) {
-            return Ok(vault.clone());
+        if let Some(vault) = vaults.get(&key).filter(|vault| vault.settings == settings) {
+            return vault.clone();
         }
         let vault = Arc::new(Vault {
-            source: spec.clone(),
-            credential,
+            settings,
             session: None.into(),
         });
-        vaults.retain(|uid, _| state.by_uid(uid).is_some());
-        vaults.insert(source.metadata.uid.clone(), vault.clone());
-        Ok(vault)
+        vaults.retain(|(uid, _), _| state.by_uid(uid).is_some());
+        vaults.insert(key, vault.clone());
+        vault
     }
+}
+
+fn aws_client(state: &State, source: &AwsSource) -> Result<Aws, String> {
+    let token = source.session_token_secret_ref.as_ref();
+    Ok(Aws {
+        region: source.region.clone(),
+        endpoint: source.endpoint.clone(),
+        access_key_id: credential(state, &source.access_key_id_secret_ref)?,
+        secret_access_key: credential(state, &source.secret_access_key_secret_ref)?,
+        session_token: token.map(|token| credential(state, token)).transpose()?,
+    })
 }
 
 fn source_of<'a>(state: &'a State, external: &ExternalSecret) -> Result<&'a SecretSource, SourceError> {
@@ -171,8 +198,7 @@ fn source_of<'a>(state: &'a State, external: &ExternalSecret) -> Result<&'a Secr
     }
 }
 
-fn credential(state: &State, source: &SecretSource) -> Result<String, String> {
-    let reference = source.spec.credential().ok_or("the source names no credential")?;
+pub(crate) fn credential(state: &State, reference: &CredentialReference) -> Result<String, String> {
     let secret = state
         .get::<Secret>(&reference.secret())
         .filter(|secret| !is_cluster_key(secret));

@@ -10,7 +10,7 @@ use skep_state::{Change, State};
 use crate::Data;
 
 /// Annotation of an existing Secret: with `true`, the ExternalSecret or SealedSecret of its name may take it over.
-const ADOPT: &str = "skep.io/adopt";
+pub(crate) const ADOPT: &str = "skep.io/adopt";
 
 /// Why the Secret is left as it is.
 #[derive(Debug, thiserror::Error)]
@@ -108,7 +108,7 @@ fn check_owner(live: &ObjectMeta, owner: &Object) -> Result<(), TargetError> {
 }
 
 /// A script such as `echo "PASSWORD=$(failing)"` succeeds with an empty value.
-fn check_not_emptied(live: &Secret, data: &Data) -> Result<(), TargetError> {
+pub(crate) fn check_not_emptied(live: &Secret, data: &Data) -> Result<(), TargetError> {
     let mut values = live.data.iter();
     let emptied = values.find(|(key, old)| !old.is_empty() && data.get(*key).is_some_and(Vec::is_empty));
     emptied.map_or(Ok(()), |(key, _)| Err(TargetError::Emptied(key.clone())))

@@ -8,6 +8,7 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use clap::{Args, Subcommand};
+use skep_api::{FromValue as _, Secret, yaml};
 use skep_client::{Connection, Context, text::read_text};
 use skep_grpc::sealing_keys_client::SealingKeysClient;
 use skep_proto::{
@@ -37,9 +38,9 @@ enum Action {
         /// A file that does not exist yet
         file: PathBuf,
     },
-    /// Add exported keys, so that this cluster opens their secrets too
+    /// Add exported keys, or those of Sealed Secrets, so that this cluster opens their secrets too
     Import {
-        /// The file of skep sealing-key export
+        /// The file of skep sealing-key export; or the controller's key Secrets in YAML, or their tls.key
         file: PathBuf,
     },
 }
@@ -78,7 +79,7 @@ pub(crate) async fn run(args: SealingKeyArgs, ctx: &Context) -> anyhow::Result<E
             )
         }
         Action::Import { file } => {
-            let pem = read_text(&file)?;
+            let pem = keys_in(read_text(&file)?);
             let key = received(
                 client(ctx)
                     .await?
@@ -90,6 +91,25 @@ pub(crate) async fn run(args: SealingKeyArgs, ctx: &Context) -> anyhow::Result<E
         }
     };
     output::write(&text).map(|()| ExitCode::SUCCESS)
+}
+
+/// The keys in a backup of Sealed Secrets, which is Secrets or a list of them; any other text as it is.
+fn keys_in(text: String) -> String {
+    let documents = yaml::documents(&text).unwrap_or_default().into_iter();
+    let secrets = documents.flat_map(|document| {
+        document["items"]
+            .as_array()
+            .cloned()
+            .unwrap_or_else(|| vec![document])
+    });
+    let keys = Vec::from_iter(secrets.filter_map(|document| {
+        let mut secret = Secret::from_value(document).ok()?;
+        secret
+            .string_data
+            .remove("tls.key")
+            .or_else(|| secret.text("tls.key"))
+    }));
+    if keys.is_empty() { text } else { keys.join("\n") }
 }
 
 /// The key to seal with.

@@ -76,6 +76,7 @@ fn kinds_below(kind: Kind) -> &'static [Kind] {
         Kind::Service | Kind::Endpoints => &[Kind::Endpoints, Kind::EndpointSlice],
         Kind::Ingress => &[Kind::Certificate],
         Kind::ExternalSecret | Kind::SealedSecret => &[Kind::Secret],
+        Kind::Custom(_) if ["ExternalSecret", "SealedSecret"].contains(&kind.as_str()) => &[Kind::Secret],
         Kind::Custom(_) => &[
             Kind::ConfigMap,
             Kind::PersistentVolumeClaim,

@@ -25,8 +25,8 @@ pub(super) const COLUMNS: &[Column] = &[
 
 pub(super) const SOURCE_COLUMNS: &[Column] = &[
     NAME,
-    shown("TYPE", "string", "Vault, a directory or a program."),
-    shown("LOCATION", "string", "The URL or the path."),
+    shown("TYPE", "string", "Vault, AWS, a directory or a program."),
+    shown("LOCATION", "string", "The URL, the region or the path."),
     shown("NAMESPACES", "string", "The namespaces that may read from it."),
     AGE,
 ];
@@ -64,10 +64,11 @@ pub(super) fn row(secret: &Secret, now: Time) -> Vec<String> {
 pub(super) fn source_row(source: &SecretSource, now: Time) -> Vec<String> {
     let meta = &source.metadata;
     let spec = &source.spec;
-    let (r#type, location) = match &spec.vault {
-        Some(vault) => ("vault", &vault.server),
-        None if spec.program.is_empty() => ("directory", &spec.directory),
-        None => ("program", &spec.program),
+    let (r#type, location) = match (&spec.vault, &spec.aws) {
+        (Some(vault), _) => ("vault", &vault.server),
+        (_, Some(aws)) => ("aws", &aws.region),
+        _ if spec.program.is_empty() => ("directory", &spec.directory),
+        _ => ("program", &spec.program),
     };
     vec![
         meta.name.clone(),

@@ -21,6 +21,10 @@ impl Transport for Offline {
     async fn send(&self, _: Request<Bytes>, _: Vec<u8>) -> Result<Response<Bytes>, String> {
         Err("offline".to_owned())
     }
+
+    fn account_token(&self, _: &ObjectKey, _: &[String]) -> Result<String, String> {
+        Err("offline".to_owned())
+    }
 }
 
 /// The values as `KEY=VALUE,…`, on a server that allows `allowed` as a directory and as a program.

@@ -120,7 +120,8 @@ impl SealingKeys for SealingKeysService {
         let pem = request.into_inner().pem;
         self.update(self.ring().await?, move |ring| ring.import(&pem))
             .await?;
-        self.public_key(false).await
+        // The keys of Sealed Secrets only open values.
+        self.public_key(self.clone().ensure_key().await?).await
     }
 }
 

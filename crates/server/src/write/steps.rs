@@ -129,7 +129,11 @@ impl<'a> Admission<'a> {
             ServerStep::NamespacePrivileges
                 if target.subresource.is_none() || view.is_status_with_metadata(new) =>
             {
-                return privileges::check(&writer.membership, state, caller, live, new);
+                let mut warnings = privileges::check(&writer.membership, state, caller, live, new)?;
+                if let Object::Custom(custom) = new {
+                    warnings.extend(skep_server_secrets::operators::warnings(state, custom));
+                }
+                return Ok(warnings);
             }
             ServerStep::ImagePolicy => return image_policy::admit(&writer.images, state, live, new).await,
             ServerStep::ValidatingAdmissionPolicy => {

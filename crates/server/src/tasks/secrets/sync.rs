@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use skep_api::{
-    Condition, ConditionStatus, ExternalSecret, Kind, Object, ObjectKey, Resource, SealedSecret, Secret,
-    SecretSyncStatus, SecretTemplate, duration,
+    Condition, ConditionStatus, CustomObject, EventType, ExternalSecret, Kind, Object, ObjectKey, Resource,
+    SealedSecret, Secret, SecretSyncStatus, SecretTemplate, duration, secret_operators::OperatorKind,
 };
 use skep_controllers::{EventNote, events, status_change};
-use skep_server_secrets::{Data, KeyRing, Sources, secret_change};
+use skep_server_secrets::{Data, KeyRing, Sources, operators, secret_change};
 use skep_state::{Change, Outcome, Refusal, State};
 
 use crate::{blocking, clock::now, failure::Failure, replica::Replica, stamp::stamp_new};
@@ -64,6 +64,7 @@ pub(super) async fn reconcile_secret(
             )
             .await
         }
+        Some(Object::Custom(custom)) => Box::pin(sync_for_operator(replica, sources, &state, custom)).await,
         _ => Ok(SyncOutcome::default()),
     }
 }
@@ -94,12 +95,7 @@ async fn sync<G: Generator>(
             .is_some()
             .then(|| EventNote::warning(owner, COMPONENT, reason, message)),
     };
-    let is_reported = change.is_some();
-    if let Some(Err(race @ Refusal::Conflict { .. })) = write(replica, change, note).await?
-        && is_reported
-    {
-        return Err(race.into());
-    }
+    write_status(replica, change, note).await?;
     Ok(SyncOutcome {
         again_in: stored.is_err().then(|| unchanged_for.clamp(RETRY_MIN, RETRY_MAX)),
         written: stored.ok().flatten(),
@@ -113,17 +109,78 @@ async fn store(
     owner: &impl Generator,
     data: &Data,
 ) -> Result<Result<Option<u64>, Problem>, Failure> {
-    let refused = |message| Ok(Err(("SecretRefused", message)));
-    let change = match secret_change(state, &owner.clone().into_object(), owner.template(), data) {
+    let change = secret_change(state, &owner.clone().into_object(), owner.template(), data);
+    let written = write_secret(replica, change.map_err(|error| error.to_string())).await?;
+    Ok(written.map_err(|message| ("SecretRefused", message)))
+}
+
+/// A lost race is a failure, which is retried; any other refusal is a problem to report.
+async fn write_secret(
+    replica: &Replica,
+    change: Result<Option<Change>, String>,
+) -> Result<Result<Option<u64>, String>, Failure> {
+    let change = match change {
         Ok(change) => change,
-        Err(error) => return refused(error.to_string()),
+        Err(problem) => return Ok(Err(problem)),
     };
     match write(replica, change, None).await?.transpose() {
         Ok(applied) => Ok(Ok(applied.map(|applied| applied.revision))),
         Err(race @ (Refusal::Conflict { .. } | Refusal::AlreadyExists { .. } | Refusal::NotFound { .. })) => {
             Err(race.into())
         }
-        Err(refusal) => refused(refusal.to_string()),
+        Err(refusal) => Ok(Err(refusal.to_string())),
+    }
+}
+
+/// Syncs an object of External Secrets Operator or Sealed Secrets.
+async fn sync_for_operator(
+    replica: &Replica,
+    sources: &Sources,
+    state: &State,
+    object: &CustomObject,
+) -> Result<SyncOutcome, Failure> {
+    let Some(kind) = OperatorKind::served(state.catalog(), object.kind) else {
+        return Ok(SyncOutcome::default());
+    };
+    let plan = operators::plan(sources, state, kind, object, now()).await;
+    let subject = Object::from(object.clone());
+    if replica
+        .state()
+        .object(object.kind, &subject.key())
+        .is_none_or(|live| **live != subject)
+    {
+        return Err(Failure::Stale("it has changed meanwhile".to_owned()));
+    }
+    let stored = write_secret(replica, plan.change).await?;
+    let outcome = stored.as_ref().map(Option::is_some).map_err(String::as_str);
+    let mut reported = object.clone();
+    let unchanged_for = operators::report(kind, &mut reported, outcome, now());
+    let change = (reported != *object).then(|| status_change(reported));
+    let note = match outcome {
+        Ok(true) => Some((EventType::Normal, "Synced", "Wrote the Secret")),
+        Err(problem) if change.is_some() => Some((EventType::Warning, "SyncFailed", problem)),
+        _ => None,
+    };
+    let note = note.map(|(r#type, reason, message)| {
+        EventNote::about(&subject, r#type, COMPONENT, reason, message.to_owned())
+    });
+    write_status(replica, change, note).await?;
+    let retry = stored.is_err().then(|| unchanged_for.clamp(RETRY_MIN, RETRY_MAX));
+    Ok(SyncOutcome {
+        again_in: retry.into_iter().chain(plan.again_in).min(),
+        written: stored.ok().flatten(),
+    })
+}
+
+async fn write_status(
+    replica: &Replica,
+    change: Option<Change>,
+    note: Option<EventNote>,
+) -> Result<(), Failure> {
+    let is_reported = change.is_some();
+    match write(replica, change, note).await? {
+        Some(Err(race @ Refusal::Conflict { .. })) if is_reported => Err(race.into()),
+        _ => Ok(()),
     }
 }
 

@@ -1,4 +1,4 @@
-//! Connects to Vault: directly, or through an agent if it runs in this cluster.
+//! Connects to a provider of secrets: directly, or through an agent if it runs in this cluster.
 
 use std::sync::Arc;
 
@@ -6,12 +6,17 @@ use bytes::Bytes;
 use http::{Request, Response, Uri};
 use skep_api::{ObjectKey, validate::CONFIG_BYTES_MAX};
 use skep_http::{Options, Trust};
+use skep_proto::IssueTokenRequest;
 use skep_server_secrets::Transport;
 
 use crate::{
+    authorize,
     outbound::{self, Route},
     streams::Streams,
 };
+
+/// The shortest lifetime that a token can have.
+const TOKEN_SECONDS: i64 = 600;
 
 pub(super) struct Outbound(pub Arc<Streams>);
 
@@ -27,6 +32,20 @@ impl Transport for Outbound {
         outbound::send(&self.0, &route, request, &options)
             .await
             .map_err(|error| error.to_string())
+    }
+
+    fn account_token(&self, account: &ObjectKey, audiences: &[String]) -> Result<String, String> {
+        let request = IssueTokenRequest {
+            namespace: account.namespace.clone(),
+            service_account: account.name.clone(),
+            audiences: audiences.to_vec(),
+            expiration_seconds: TOKEN_SECONDS,
+            ..IssueTokenRequest::default()
+        };
+        let issued = authorize::issue_token(&self.0.replica.state(), &request);
+        issued
+            .map(|issued| issued.token)
+            .map_err(|error| tonic::Status::from(error).message().to_owned())
     }
 }
 

@@ -1,0 +1,207 @@
+//! [`External`]: an ExternalSecret of the operator, and when its values are read or generated again.
+
+use std::time::Duration;
+
+use serde_json::json;
+use skep_api::{CustomObject, ObjectKey, Time, duration, secret_operators::OperatorKind};
+use skep_state::{Change, State};
+
+use super::{
+    Plan,
+    content::Template,
+    entry::{Entry, Origin},
+    field::Field,
+    password::Password,
+    reads::{Reads, check_size},
+    referenced,
+    target::{Content, Policy, Record, Target},
+};
+use crate::{
+    Data, Sources, hex,
+    target::check_not_emptied,
+    template::{MissingKey, Renderer},
+};
+
+const INTERVAL: Duration = Duration::from_hours(1);
+const INTERVAL_MIN: Duration = Duration::from_secs(1);
+const KEYS_MAX: usize = 2048;
+
+/// The annotations whose new value asks for a refresh.
+const REQUESTS: [&str; 2] = ["force-sync", "external-secrets.io/force-sync"];
+
+pub(super) struct External<'a> {
+    entries: Vec<Entry<'a>>,
+    template: Template<'a>,
+    target: Target<'a>,
+    /// `None` unless the refresh is periodic.
+    interval: Option<Duration>,
+    /// True if not even a change of the ExternalSecret leads to a refresh.
+    is_created_once: bool,
+}
+
+impl<'a> External<'a> {
+    pub(super) fn parse(state: &'a State, object: &'a CustomObject) -> Result<Self, String> {
+        let spec =
+            Field::spec(object).only("secretStoreRef target refreshPolicy refreshInterval data dataFrom")?;
+        let target = spec
+            .get("target")
+            .only("name creationPolicy deletionPolicy template immutable")?;
+        let policy =
+            match target
+                .get("creationPolicy")
+                .choice(&["Owner", "Orphan", "Merge", "CreateOrMerge"])?
+            {
+                "Owner" => Policy::Owner,
+                "Orphan" => Policy::Orphan,
+                "Merge" => Policy::Merge,
+                _ => Policy::CreateOrMerge,
+            };
+        let is_immutable = target.get("immutable").flag()?;
+        let refresh = spec
+            .get("refreshPolicy")
+            .choice(&["Periodic", "OnChange", "CreatedOnce"])?;
+        let interval = interval(&spec.get("refreshInterval"))?;
+        let is_created_once =
+            is_immutable || refresh == "CreatedOnce" || (refresh == "Periodic" && interval.is_zero());
+        Ok(Self {
+            entries: Entry::all(&spec)?,
+            template: Template::parse(target.get("template"))?,
+            target: Target {
+                state,
+                writer: object,
+                policy,
+                is_immutable,
+            },
+            interval: (refresh == "Periodic" && !is_created_once).then_some(interval.max(INTERVAL_MIN)),
+            is_created_once,
+        })
+    }
+
+    pub(super) async fn plan(&self, sources: &Sources, now: Time) -> Plan {
+        let wanted = self.new_record(now);
+        if let Some(record) = self
+            .target
+            .record()
+            .filter(|record| !self.is_due(record, &wanted, now))
+            && let Some(data) = self.target.values(&record.keys)
+        {
+            return Plan {
+                again_in: self.rotation_at(&record).map(|due| due.since(now)),
+                change: self.target.change(
+                    Content {
+                        data,
+                        ..Content::default()
+                    },
+                    record,
+                ),
+            };
+        }
+        Plan {
+            change: self.refresh(sources, wanted).await,
+            again_in: self.interval,
+        }
+    }
+
+    async fn refresh(&self, sources: &Sources, wanted: Record) -> Result<Option<Change>, String> {
+        let mut content = self.content(sources).await?;
+        // The password in a Secret that is taken over is in use.
+        if wanted.generated_at.is_some() && self.target.is_being_adopted() {
+            content.data = self.target.values(content.data.keys()).unwrap_or(content.data);
+        }
+        if let Some(live) = self.target.live() {
+            check_not_emptied(live, &content.data).map_err(|error| error.to_string())?;
+        }
+        self.target.change(content, wanted)
+    }
+
+    fn new_record(&self, now: Time) -> Record {
+        let object = self.target.writer;
+        let mut fields = json!(
+            [
+                "spec.data",
+                "spec.dataFrom",
+                "spec.secretStoreRef",
+                "spec.target.template"
+            ]
+            .map(|path| object.field(path))
+        );
+        fields.sort_all_objects();
+        let generates = self
+            .entries
+            .iter()
+            .any(|entry| matches!(entry.origin, Origin::Generator(_)));
+        Record {
+            spec: format!("{:.16}", hex::sha256(fields.to_string().as_bytes())),
+            request: REQUESTS
+                .iter()
+                .filter_map(|name| object.metadata.annotations.get(*name).cloned())
+                .collect(),
+            generated_at: generates.then(|| now.whole_secs()),
+            ..Record::default()
+        }
+    }
+
+    /// To read a store again does no harm, so only generated values wait for their time.
+    fn is_due(&self, last: &Record, wanted: &Record, now: Time) -> bool {
+        let is_requested = !wanted.request.is_empty() && wanted.request != last.request;
+        let has_elapsed = self.interval.is_some() && self.rotation_at(last).is_none_or(|due| due <= now);
+        !self.is_created_once && (last.spec != wanted.spec || is_requested || has_elapsed)
+    }
+
+    /// A restore creates the Secret anew, which starts a new interval: the restored data knows only the restored password.
+    fn rotation_at(&self, record: &Record) -> Option<Time> {
+        let created = self
+            .target
+            .live()?
+            .metadata
+            .creation_timestamp
+            .unwrap_or_default();
+        Some(record.generated_at?.max(created).plus(self.interval?))
+    }
+
+    async fn content(&self, sources: &Sources) -> Result<Content, String> {
+        let Target { state, writer, .. } = self.target;
+        let mut reads = Reads::new(sources, state, &writer.metadata.namespace);
+        let mut renderer = Renderer::new(MissingKey::Error);
+        let mut values = Data::new();
+        for entry in &self.entries {
+            let selected = match &entry.origin {
+                Origin::Generator(name) => self
+                    .generate(name)
+                    .map_err(|problem| format!("Password {name}: {problem}")),
+                Origin::Remote(remote) => reads
+                    .content(remote.location)
+                    .await
+                    .and_then(|content| remote.select(content))
+                    .map_err(|problem| format!("{}: {problem}", remote.location.key)),
+            };
+            let renamed = selected.and_then(|selected| entry.renamed(selected, &mut renderer));
+            values.extend(renamed.map_err(|problem| entry.field.error(problem))?);
+            check_size(values.values())?;
+            if values.len() > KEYS_MAX {
+                return Err(entry.field.error(format_args!(
+                    "the secrets have more than {KEYS_MAX} keys in total"
+                )));
+            }
+        }
+        self.template
+            .render(state, &writer.metadata, &values, &mut renderer)
+    }
+
+    fn generate(&self, name: &str) -> Result<Data, String> {
+        let key = ObjectKey::new(&self.target.writer.metadata.namespace, name);
+        let generator = referenced(self.target.state, OperatorKind::Password.kind(), &key)?;
+        Ok(Password::parse(generator)?.generate())
+    }
+}
+
+/// A bare `90` would count seconds, where its author may mean days.
+fn interval(field: &Field<'_>) -> Result<Duration, String> {
+    match field.text()? {
+        "" => Ok(INTERVAL),
+        "0" => Ok(Duration::ZERO),
+        text => {
+            duration::parse_age(text).ok_or_else(|| field.error("is not a duration such as 15m or 2160h"))
+        }
+    }
+}
