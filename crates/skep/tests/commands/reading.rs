@@ -8,6 +8,28 @@ use super::{config_map, deployment, harness::Cluster};
 const OWN: &str = "--field-selector metadata.name!=kube-root-ca.crt";
 
 #[test]
+fn manifests_of_earlier_versions_are_read_back_in_the_current_one() {
+    let cluster = Cluster::start();
+    cluster.write(
+        "old.yaml",
+        "{apiVersion: autoscaling/v1, kind: HorizontalPodAutoscaler, metadata: {name: web}, spec: {
+           scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: web}, maxReplicas: 3, targetCPUUtilizationPercentage: 55}}
+---
+{apiVersion: gateway.networking.k8s.io/v1alpha2, kind: TCPRoute, metadata: {name: ssh}, spec: {rules: [{backendRefs: [{name: git, port: 22}]}]}}",
+    );
+    cluster.ok("apply -f old.yaml");
+    assert_eq!(
+        cluster.ok("get hpa/web -o jsonpath={.spec.metrics[0].resource.target.averageUtilization}"),
+        "55"
+    );
+    assert_eq!(
+        cluster.ok("get tcproute/ssh -o jsonpath={.apiVersion}"),
+        "gateway.networking.k8s.io/v1"
+    );
+    assert_eq!(cluster.ok("apply -f old.yaml").matches("unchanged").count(), 2);
+}
+
+#[test]
 fn missing_objects_are_reported_as_by_kubectl() {
     let cluster = Cluster::start();
     assert_eq!(
