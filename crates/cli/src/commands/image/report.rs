@@ -54,9 +54,9 @@ pub(super) async fn run(args: Args, ctx: &Context) -> anyhow::Result<ExitCode> {
         "the scan does not say which content it is about, and a tag may have moved: scan NAME@DIGEST"
     );
     if let Some(image) = &args.image {
-        let (digest, scanned) = pushed_digest(&scan, image, ctx).await?;
-        scan.digests = BTreeSet::from([digest]);
-        scan.spec.image_ids = ids(&scanned).map(|id| id.to_string()).collect();
+        let manifests = pushed_manifests(&scan, image, ctx).await?;
+        scan.digests = BTreeSet::from([manifests[0].digest]);
+        scan.spec.image_ids = manifests.iter().flat_map(ids).map(|id| id.to_string()).collect();
         scan.spec.image = image.familiar();
     }
     ensure!(
@@ -107,25 +107,21 @@ fn read(path: &Path) -> anyhow::Result<Scan> {
     Ok(Scan::parse(text.trim_start_matches('\u{feff}'))?)
 }
 
-/// The image's digest, and the manifest of it that was scanned. There may be none: the tag may have moved since.
-async fn pushed_digest(scan: &Scan, image: &Reference, ctx: &Context) -> anyhow::Result<(Digest, Manifest)> {
+/// The image's index and its platforms, provided that one of them is the scanned one: the tag may have moved since.
+async fn pushed_manifests(scan: &Scan, image: &Reference, ctx: &Context) -> anyhow::Result<Vec<Manifest>> {
     let source = source_of(image, ctx).await?;
     let root = fetch_manifest(source.as_ref(), image).await?;
-    if is_scanned(scan, &root) {
-        return Ok((root.digest, root));
-    }
+    let mut manifests = vec![root.clone()];
     for entry in root.manifests.iter().take(PLATFORMS_MAX) {
-        let platform = skep_image_registry::Error::optional(
-            fetch_manifest(source.as_ref(), &image.at(entry.digest)).await,
-        )?;
-        if let Some(manifest) = platform.filter(|manifest| is_scanned(scan, manifest)) {
-            return Ok((root.digest, manifest));
-        }
+        let platform = fetch_manifest(source.as_ref(), &image.at(entry.digest)).await;
+        manifests.extend(skep_image_registry::Error::optional(platform)?);
     }
-    bail!(
+    ensure!(
+        manifests.iter().any(|manifest| is_scanned(scan, manifest)),
         "--image: {} is not the image that was scanned: scan it again",
         image.familiar()
-    )
+    );
+    Ok(manifests)
 }
 
 fn is_scanned(scan: &Scan, manifest: &Manifest) -> bool {
