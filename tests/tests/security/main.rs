@@ -4,4 +4,5 @@ mod access;
 mod connection_limits;
 mod decoders;
 mod image_policy;
+mod providers;
 mod runtime;

@@ -2,6 +2,7 @@
 #![expect(clippy::unwrap_used, reason = "in a test, what must work is unwrapped")]
 
 mod age;
+mod operators;
 mod schedule;
 mod sealing;
 mod sources;

@@ -10,6 +10,17 @@ use skep_tests::{
 
 use super::{Workstation, noise};
 
+impl Workstation {
+    /// Signs with a new certificate, and returns its path.
+    pub(super) fn sign_with_notation(&self, image: &str) -> &'static str {
+        self.ok(&format!(
+            "export XDG_CONFIG_HOME=$PWD DOCKER_CONFIG=$PWD PATH=$PWD/repository/target/notation/bin:$PATH; \
+             notation cert generate-test --default release; notation sign --insecure-registry {image}"
+        ));
+        "notation/localkeys/release.crt"
+    }
+}
+
 #[test]
 fn one_refused_manifest_keeps_all_from_being_applied() {
     let cluster = ControlPlane::on_loopback(1);
@@ -93,15 +104,26 @@ async fn signatures_travel_along_and_satisfy_an_image_policy() {
         "sign --yes --key cosign.key --use-signing-config=false --tlog-upload=false {}",
         image.at(digest)
     ));
+    workstation.ok("skep bundle create --no-programs -f job.json -o half.bundle");
+    let ca = workstation.ok(&format!(
+        "cat {}",
+        workstation.sign_with_notation(&image.at(digest).to_string())
+    ));
     workstation.ok("skep bundle create --no-programs -f job.json -o signed.bundle");
     drop(registry);
     let spec = json!({"mode": "Enforce", "signatures": {"publicKeys": [workstation.ok("cat cosign.pub")]}});
     cluster.apply(&json!({"apiVersion": Kind::ImagePolicy.api_version(), "kind": "ImagePolicy", "metadata": {"name": "signed"}, "spec": spec}).to_string());
+    let spec = json!({"signatures": {"notation": {"caBundle": ca, "trustedIdentities": ["*"]}}});
+    cluster.apply(&json!({"apiVersion": "skep.io/v1", "kind": "ImagePolicy", "metadata": {"name": "notation"}, "spec": spec}).to_string());
     workstation.ok("skep image settings --offline");
 
     workstation.refuses(
         "skep bundle install unsigned.bundle --quiet --timeout 3m",
         "signature",
+    );
+    workstation.refuses(
+        "skep bundle install half.bundle --quiet --timeout 3m",
+        "(ImagePolicy notation)",
     );
     workstation.ok("skep bundle install signed.bundle --timeout 3m");
     workstation.prints("skep logs job/shop -c both", &["goods"]);

@@ -42,6 +42,16 @@ kind: MutatingAdmissionPolicyBinding
 metadata: {name: $NAME}
 spec: {policyName: $NAME}
 ---
+apiVersion: generators.external-secrets.io/v1alpha1
+kind: Password
+metadata: {name: db, namespace: $NAME}
+spec: {symbols: 0}
+---
+apiVersion: external-secrets.io/v1
+kind: ExternalSecret
+metadata: {name: db, namespace: $NAME}
+spec: {refreshInterval: 2160h, dataFrom: [{sourceRef: {generatorRef: {kind: Password, name: db}}}]}
+---
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: $WORKLOAD, namespace: $NAME}
@@ -69,6 +79,7 @@ spec:
           image: $IMAGE
           command: [$PROGRAM, httpd, -f, -p, '53', -h, /etc]
           resources: {limits: {device.skep.io/sensor: 1}}
+          envFrom: [{secretRef: {name: db}}]
           lifecycle: {stopSignal: SIGKILL}
           env: [{name: VERSION, valueFrom: {fileKeyRef: {volumeName: config, path: env, key: VERSION}}}]
           volumeMounts: [{name: data, mountPath: /data}]

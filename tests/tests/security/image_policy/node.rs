@@ -1,7 +1,9 @@
 //! The agent's own check, before each start of a container.
 
 use serde_json::json;
-use skep_tests::{Engine, Loopback, as_soon_as, eventually, registry::Registry, words};
+use skep_tests::{
+    Engine, Loopback, as_soon_as, assert_contains, assert_fails, eventually, registry::Registry, words,
+};
 
 use super::{
     SOON, Site, deployment, passes,
@@ -148,4 +150,61 @@ fn a_new_finding_prevents_restarts_of_a_pushed_image_until_it_is_ignored() {
     spec["scan"]["ignore"] = json!(["TEST-1"]);
     passes(node.site.policy(&spec));
     node.until_pod("admitted", "1/1 Running");
+}
+
+#[test]
+fn an_expired_signature_keeps_new_pods_out_and_lets_a_container_restart() {
+    let node = Node::start();
+    let image = node.publisher.push("1", "expiring");
+    let container = node.enforce(&node.publisher.sign_with_notation(&image, "20s"), &image.name);
+    eventually("the signature has expired", SOON, || {
+        node.site
+            .try_image(&image.name)
+            .stderr
+            .contains("expired at")
+            .then_some(())
+    });
+    node.site.ok("scale deployment admitted --replicas 2");
+    node.site.until("describe replicasets", "expired at");
+    node.kill(&container);
+    node.until_pod("admitted", "Running 1");
+}
+
+#[test]
+fn reports_of_clair_and_snyk_gate_admission_and_answer_for_running_images() {
+    let node = Node::start();
+    let site = &node.site;
+    let [web, cache] = ["web", "cache"].map(|name| node.publisher.push(name, name));
+    node.deploy("cache", &cache.name);
+    node.deploy("web", &web.pinned());
+    let issue = json!({"id": "SNYK-1", "identifiers": {"CVE": ["CVE-2026-1"]}, "severity": "critical", "packageName": "zlib", "version": "1.3"});
+    let snyk = |path: &str| json!({"ok": false, "docker": {}, "path": path, "vulnerabilities": [issue]});
+    assert_fails(
+        &site.with_file("image report", &snyk(&web.name)),
+        "scan NAME@DIGEST",
+    );
+    passes(site.with_file("image report", &snyk(&web.pinned())));
+
+    site.ok("create rolebinding viewer --clusterrole view --user viewer");
+    let found = site.ok("image find cve-2026-1 --as viewer");
+    for part in [
+        "CVE-2026-1 (Critical, zlib, no fix)",
+        "it has no scan report",
+        "1 with it, 0 without, 1 unknown",
+    ] {
+        assert_contains(&found, part);
+    }
+    assert_fails(&site.skep("image find zlib -A --as viewer"), "forbidden");
+    assert_contains(&site.ok("image find zlib -n kube-system --check"), "0 with it");
+    assert_eq!(site.skep("image find zlib -A --check").code, 1);
+
+    let packages = json!({"1": {"name": "musl", "version": "1.2"}});
+    let clair = json!({"manifest_hash": cache.digest, "packages": packages, "vulnerabilities": {}, "package_vulnerabilities": {}});
+    passes(site.with_file(&format!("image report --image {}", cache.name), &clair));
+    assert_contains(&site.ok("image find zlib@1"), "1 with it, 1 without, 0 unknown");
+    passes(site.policy(&json!({"scan": {"maxAge": "1h"}})));
+    passes(site.try_image(&cache.name));
+    assert_fails(&site.try_image(&web.name), "CVE-2026-1");
+    passes(site.policy(&json!({"scan": {"ignore": ["CVE-2026-1"]}})));
+    passes(site.try_image(&web.name));
 }

@@ -13,6 +13,8 @@ use tokio::runtime::Runtime;
 
 const COSIGN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../target/cosign/bin/cosign");
 
+const NOTATION: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../target/notation/bin/notation");
+
 /// Keeps cosign from the public Sigstore services.
 pub(crate) const OFFLINE: &str = "--yes --use-signing-config=false --tlog-upload=false";
 
@@ -108,6 +110,18 @@ impl Publisher {
         ));
     }
 
+    /// Signs with a new certificate, and returns the spec of a policy that requires it.
+    pub(crate) fn sign_with_notation(&self, image: &Image, expiry: &str) -> Value {
+        self.run(NOTATION, "cert generate-test --default release");
+        let name = image.reference().at(image.digest);
+        self.run(
+            NOTATION,
+            &format!("sign --insecure-registry --expiry {expiry} {name}"),
+        );
+        let ca = fs::read_to_string(self.path("notation/localkeys/release.crt")).unwrap();
+        json!({"signatures": {"notation": {"caBundle": ca, "trustedIdentities": ["*"]}}})
+    }
+
     pub(crate) fn cosign(&self, line: &str) {
         self.run(COSIGN, line);
     }
@@ -117,6 +131,7 @@ impl Publisher {
             .args(words(line))
             .current_dir(&self.directory)
             .env("HOME", self.directory.path())
+            .env("XDG_CONFIG_HOME", self.directory.path())
             .env("COSIGN_PASSWORD", "")
             .output()
             .expect("`./dev test` installs the program");

@@ -565,6 +565,21 @@ fn a_chart_comes_from_a_registry_and_an_editor_needs_a_grant_for_it() {
          SKEP_CONFIG=editor skep app sync store"
     ));
     workstation.has_maps("a=1");
+
+    workstation.chart("store", "2.0.0", &map("a", "2"));
+    workstation.ok(&format!(
+        "helm package store; helm push --plain-http store-2.0.0.tgz oci://{address}/charts; skep app rm store"
+    ));
+    let ca = workstation.sign_with_notation(&format!("{address}/charts/store:2.0.0"));
+    let add = format!(
+        "skep app add store --oci {address}/charts/store:2.0.0 --notation-ca {ca} --notation-identity"
+    );
+    workstation.refuses(
+        &format!("{add} 'x509.subject: C=US, ST=WA, O=Other'"),
+        "is not a trusted identity",
+    );
+    workstation.ok(&format!("{add} 'x509.subject: C=US, ST=WA, O=Notary'"));
+    workstation.has_maps("a=2");
 }
 
 #[test]

@@ -7,6 +7,9 @@ use crate::site::apps::exec;
 
 const RESOLVE: &str = "busybox nslookup -type=a kubernetes.default.svc.cluster.local. >/dev/null";
 
+/// As a database, the application keeps its first password with its data.
+const KEEP_PASSWORD: &str = "[ -s /data/password ] || echo $password >/data/password; cat /data/password";
+
 impl Life {
     /// Restarts all machines' skep as the program under test, servers first. No container may restart, or lose its names.
     pub(super) fn upgrade(&mut self) {
@@ -56,6 +59,12 @@ impl Life {
             [ $(skep get pvc data -n {name} -o 'jsonpath={{.spec.volumeAttributesClassName}}') = {name} ]
             {}",
             exec(name, &format!("set -x; {effects}"))
+        );
+        let commands = format!(
+            "{commands}
+            skep wait es/db -n {name} --for condition=Ready --timeout 5s
+            [ \"$(skep get secret db -n {name} -o 'jsonpath={{.data.password}}' | base64 -d)\" = $({}) ]",
+            exec(name, KEEP_PASSWORD)
         );
         let seen = self.within(&commands).map(drop);
         seen.ok_or_else(|| (Promise::SuccessHasHappened, self.run(&commands).stderr))

@@ -124,12 +124,23 @@ fn the_next_leader_keeps_the_secret_filled() {
         .apply(&external("db", "1h", "path: printed, key: password"));
     site.0.apply(&source("program: /bin/echo"));
     site.has_password("db", "printed");
+    site.0
+        .apply(include_str!("../../../../../examples/rotating-password.yaml"));
+    site.shows("get es", "SecretSynced");
+    let generated = site.0.object("secret/session-key");
     let leader = site.0.leader();
     site.0.servers[leader].stop();
     site.shows("delete secret db -n shop --wait=false", "deleted");
     site.has_password("db", "printed");
     site.shows("delete externalsecret db -n shop", "deleted");
     site.shows("get secret db -n shop", "NotFound");
+    site.ok(r#"patch es session-key --type merge -p {"spec":{"refreshInterval":"2000h"}}"#);
+    site.shows("get es session-key -o yaml", "observedGeneration: 2");
+    assert_eq!(
+        site.0.object("secret/session-key"),
+        generated,
+        "a failover rotates nothing"
+    );
 }
 
 #[test]

@@ -34,6 +34,7 @@ fn a_changed_file_rolls_the_pods_and_every_reader_is_audited() {
             (printed.stdout.trim() == password).then_some(())
         });
     }
+    a_rotation_rolls_the_pods(&cluster);
     let kubectl = cluster.tool("kubectl");
     cluster.ok(&words("get secrets -o json"));
     kubectl.ok(&words("get --raw /api/v1/secrets"));
@@ -57,6 +58,31 @@ fn a_changed_file_rolls_the_pods_and_every_reader_is_audited() {
                 })
         });
     }
+}
+
+fn a_rotation_rolls_the_pods(cluster: &Cluster) {
+    let example = include_str!("../../../../../examples/rotating-password.yaml");
+    cluster.apply(example);
+    cluster.ok(&words("wait es/session-key --for=condition=Ready --timeout=60s"));
+    cluster.ok(&words(
+        "set env deployment/app --from secret/session-key --prefix SESSION_",
+    ));
+    let password_other_than = |old: &str| {
+        eventually("the pod has a new password", 2 * SOON, || {
+            let printed = cluster.skep(&[
+                "exec",
+                "deployment/app",
+                "--",
+                "sh",
+                "-c",
+                "echo $SESSION_PASSWORD",
+            ]);
+            Some(printed.stdout).filter(|password| password.trim().len() == 40 && password != old)
+        })
+    };
+    let first = password_other_than("");
+    cluster.apply(&example.replace("2160h", "15s"));
+    password_other_than(&first);
 }
 
 #[test]
