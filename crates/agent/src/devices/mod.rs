@@ -23,7 +23,7 @@ pub use cpus::parse_cpu_list;
 pub use discovery::Gpu;
 pub(crate) use discovery::gpu_runtime;
 use discovery::paths_there;
-pub(crate) use edits::Edits;
+pub(crate) use edits::{Edits, VISIBLE_GPUS};
 pub(crate) use hotplug::{ATTACHMENT_LABEL, Attachment, Hotplug};
 pub(crate) use ids::PodDevices;
 pub(crate) use ledger::Shortage;

@@ -78,7 +78,7 @@ pub(crate) struct NodeArgs {
     /// Directory whose pods/ and containers/ get links to the logs of containers, for log shippers; none for no links
     #[arg(long, value_name = "DIR", default_value = "/var/log", value_parser = values::directory_or_none, help_heading = NODE)]
     pod_log_dir: String,
-    /// Directory that the manifests of CSI drivers take for the kubelet's; none for no CSI drivers. Untouched until a pod mounts it
+    /// Directory that the manifests of CSI drivers and device plug-ins take for the kubelet's; none for neither. Untouched until a pod mounts it
     #[arg(long, value_name = "DIR", default_value = "/var/lib/kubelet", value_parser = values::directory_or_none, help_heading = NODE)]
     kubelet_dir: String,
     /// Start pods also on volumes that a CSI driver provides as plain directories, as a kubelet does

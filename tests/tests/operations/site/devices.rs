@@ -150,6 +150,11 @@ fn a_service_follows_its_device_to_another_port_and_another_node() {
     site.ok(1, SCALE);
     let plain = reads(&site, "plain", 3);
     reads(&site, "named", 3);
+    let twin = "ls /var/lib/skep/agent/pods/*/devices/c*";
+    assert_contains(
+        &site.run(1, &format!("setpriv --reuid 1000 cat $({twin})")).stderr,
+        "Permission denied",
+    );
     let stranger = site.run(1, "skep apply -f - <<END
 {apiVersion: v1, kind: Pod, metadata: {name: a}, spec: {containers: [{name: a, image: a, resources: {limits: {device.skep.io/scale: 1}}}]}}
 END");

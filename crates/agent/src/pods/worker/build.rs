@@ -15,7 +15,7 @@ use skep_net_plan::names::ResolvConf;
 
 use super::{env, image::lacks_tag, image_policy, job::Job, mounts, name_files, selinux};
 use crate::{
-    devices::{Edits, gpu_runtime},
+    devices::{Edits, VISIBLE_GPUS, gpu_runtime},
     pods::lifecycle::{CRASHES_LABEL, IMAGE_LABEL, RESOURCES_LABEL, ROUND_LABEL, SANDBOX_LABEL},
 };
 
@@ -198,8 +198,8 @@ fn grant(job: &Job, name: &str, edits: &Edits) -> Grant {
     let devices = &job.executor.devices;
     let mut grant = devices.grant(&job.desired.pod.metadata.uid, name);
     grant.env.extend(edits.env.clone());
-    if devices.has_plugin(GPU) {
-        grant.gpus.clear();
+    if devices.has_plugin(GPU) || grant.gpus.is_empty() {
+        grant.gpus = edits.gpus();
     }
     if !grant.gpus.is_empty()
         && devices.has_one_gpu()
@@ -225,7 +225,6 @@ fn with_devices(vars: Vec<(String, String)>, devices: &[(String, String)]) -> Ve
 /// As the engine's default runtime, `nvidia` gives a container the GPUs in this variable, which CUDA images set to `all`.
 /// A privileged container has all devices anyway.
 fn confine_gpus(vars: &mut Vec<(String, String)>, container: &skep_api::Container, grant: &Grant) {
-    const VISIBLE: &str = "NVIDIA_VISIBLE_DEVICES";
     if container
         .security_context
         .as_ref()
@@ -233,15 +232,15 @@ fn confine_gpus(vars: &mut Vec<(String, String)>, container: &skep_api::Containe
     {
         return;
     }
-    let granted = if let Some((_, of_plugin)) = grant.env.iter().find(|(name, _)| name == VISIBLE) {
+    let granted = if let Some((_, of_plugin)) = grant.env.iter().find(|(name, _)| name == VISIBLE_GPUS) {
         of_plugin.clone()
     } else if grant.gpus.is_empty() {
         "void".to_owned()
     } else {
         grant.gpus.join(",")
     };
-    vars.retain(|(name, _)| name != VISIBLE);
-    vars.push((VISIBLE.to_owned(), granted));
+    vars.retain(|(name, _)| name != VISIBLE_GPUS);
+    vars.push((VISIBLE_GPUS.to_owned(), granted));
 }
 
 async fn mounts(job: &Job, container: skep_api::Container, attempt: u32) -> Result<Vec<Mount>, String> {
