@@ -65,7 +65,7 @@ def proofs() -> list[Slice]:
 
 
 def machines() -> list[Slice]:
-    minutes = {"out-of-memory": 4, "full-disk": 6, "pod-limits": 6, "storage": 10, "apparmor": 5, "far-server": 10, "wireguard": 20}
+    minutes = {"out-of-memory": 4, "full-disk": 6, "pod-limits": 6, "storage": 10, "apparmor": 5, "vlans": 8, "far-server": 10, "wireguard": 20}
     minutes |= {"no-memory-cgroup": 4, "selinux": 12, "small-board": 12}
     return [
         *(story(f"machine-{name}", f"./dev machine {name}", estimate, "emulator") for name, estimate in minutes.items()),

@@ -11,6 +11,7 @@ mod ipv6_only;
 mod load_balancer;
 mod mesh;
 mod multi_node;
+mod plant;
 mod policy;
 mod single_node;
 mod site;

@@ -265,3 +265,42 @@ spec:
         assert_eq!(problem.is_some(), is_foreign, "{parent}: {problem:?}");
     }
 }
+
+#[test]
+fn a_route_attaches_to_the_http_ports_of_a_service_once_its_namespace_is_in_the_mesh() {
+    let mut sim = cluster(HTTP);
+    let spec = "parentRefs: [{group: '', kind: Service, name: api, namespace: default}], rules: [{backendRefs: [{name: api, namespace: default, port: 80}]}]";
+    add(&mut sim, "HTTPRoute", "name: api, namespace: other", spec);
+    let status = |sim: &Sim| {
+        let route = GatewayKind::HttpRoute
+            .named(ObjectKey::new("other", "api"))
+            .get(&sim.state);
+        route.unwrap().fields["status"].to_string()
+    };
+    assert!(status(&sim).contains("namespace other is not in the mesh"));
+    sim.edit::<skep_api::Namespace>("other", |namespace| {
+        namespace
+            .metadata
+            .labels
+            .insert("skep.io/mtls".to_owned(), "strict".to_owned());
+    });
+    sim.settle();
+    assert!(status(&sim).contains("Service default/api does not exist"));
+    sim.create(
+        service("api")
+            .port("http-web", 80, 80)
+            .port("postgres", 5432, 5432)
+            .build(),
+    );
+    sim.settle();
+    assert!(status(&sim).contains("\"attached to port 80 for clients in namespace other\""));
+    assert!(!status(&sim).contains("False"));
+
+    let for_all = spec.replacen("name: api, namespace: default", "name: web", 1);
+    add(&mut sim, "HTTPRoute", "name: web, namespace: other", &for_all);
+    assert!(
+        status_warnings(&sim.state)
+            .concat()
+            .contains("create a ReferenceGrant")
+    );
+}

@@ -7,6 +7,7 @@ mod sim;
 
 mod additions;
 mod address_blocks;
+mod attachments;
 mod certificates;
 mod collectors;
 mod cron_jobs;

@@ -116,3 +116,43 @@ fn only_hardware_keeps_a_service_on_its_node() {
         ["/dev/dri", "web-home"]
     );
 }
+
+#[test]
+fn a_macvlan_network_becomes_a_second_interface_and_no_network_of_the_engine() {
+    let stack = |network: &str| {
+        compose(format!(
+            "services: {{web: {{image: web, mac_address: '02:00:00:00:00:07', networks: {{default: , lan: {{ipv4_address: 192.0.2.7}}}}}}}}
+networks: {{lan: {{{network}, ipam: {{config: [{{subnet: 192.0.2.0/24, aux_addresses: {{nas: 192.0.2.9}}}}]}}}}}}"
+        ))
+    };
+    let parsed = |text: &Value| serde_json::from_str::<Value>(text.as_str().unwrap()).unwrap();
+    let annotations =
+        |stack: &Fixture| stack.workload()["spec"]["template"]["metadata"]["annotations"].take();
+    let good = stack("driver: macvlan, driver_opts: {parent: eth1.20}");
+    assert_eq!(good.report(), "");
+    let config = parsed(&good.object("NetworkAttachmentDefinition", "lan")["spec"]["config"]);
+    assert_eq!(config["master"], "eth1.20");
+    assert_eq!(config["ipam"]["exclude"], json!(["192.0.2.9/32", "192.0.2.7/32"]));
+    assert_eq!(
+        parsed(&annotations(&good)["k8s.v1.cni.cncf.io/networks"]),
+        json!([{"name": "lan", "ips": ["192.0.2.7"], "mac": "02:00:00:00:00:07"}])
+    );
+    assert!(annotations(&good)[NETWORK_OPTIONS].is_null());
+    assert_ne!(
+        annotations(&good),
+        annotations(&stack("driver: macvlan, driver_opts: {parent: eth2}"))
+    );
+    for (network, problem) in [
+        ("driver: macvlan", "name the node's interface"),
+        (
+            "driver: ipvlan, driver_opts: {parent: eth1}",
+            "it needs the driver macvlan",
+        ),
+        (
+            "driver: macvlan, driver_opts: {parent: eth1, macvlan_mode: passthru}",
+            "write bridge, private or vepa",
+        ),
+    ] {
+        assert!(stack(network).report().contains(problem), "{network}");
+    }
+}

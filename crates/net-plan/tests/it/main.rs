@@ -6,6 +6,7 @@
 mod balancer;
 mod cluster;
 mod cluster_policies;
+mod configs;
 mod connections;
 mod cuts;
 mod definition;

@@ -4,6 +4,7 @@
 
 mod identities;
 mod restarts;
+mod routes;
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-# The application of apps.rs, with the kinds and fields of Kubernetes 1.34 to 1.36, and a HostDevice.
+# The application of apps.rs, with the kinds and fields of Kubernetes 1.34 to 1.36, a HostDevice and a second interface.
 apiVersion: v1
 kind: Namespace
 metadata: {name: $NAME, labels: {skep.io/user-namespaces: optional}}
@@ -52,6 +52,13 @@ kind: ExternalSecret
 metadata: {name: db, namespace: $NAME}
 spec: {refreshInterval: 2160h, dataFrom: [{sourceRef: {generatorRef: {kind: Password, name: db}}}]}
 ---
+apiVersion: k8s.cni.cncf.io/v1
+kind: NetworkAttachmentDefinition
+metadata: {name: plant, namespace: $NAME}
+spec:
+  config: |
+    {"type": "macvlan", "master": "eth0", "ipam": {"type": "host-local", "subnet": "192.168.98.0/24"}}
+---
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: $WORKLOAD, namespace: $NAME}
@@ -59,7 +66,7 @@ spec:
   strategy: {type: Recreate}
   selector: {matchLabels: {app: $WORKLOAD}}
   template:
-    metadata: {labels: {app: $WORKLOAD}}
+    metadata: {labels: {app: $WORKLOAD}, annotations: {k8s.v1.cni.cncf.io/networks: plant}}
     spec:
       # Longer than any step waits: the server ignores SIGTERM, so only its stop signal ends it in time.
       terminationGracePeriodSeconds: 300

@@ -52,7 +52,7 @@ impl Life {
     /// Checks a serving application of `recent-api.yaml`.
     pub(super) fn check_recent_api(&self, name: &str) -> Result<(), (Promise, String)> {
         let effects = format!(
-            "[ \"$MUTATED\" = yes ]; [ -c /dev/sensor ]; [ $(busybox hostname) = db.example.com ]; busybox wget -qO- 127.0.0.1:53/hosts; {RESOLVE}"
+            "[ \"$MUTATED\" = yes ]; [ -c /dev/sensor ]; busybox ip address show net1 | grep 192.168.98; [ $(busybox hostname) = db.example.com ]; busybox wget -qO- 127.0.0.1:53/hosts; {RESOLVE}"
         );
         let commands = format!(
             "skep get -n {name} volumeattributesclass/{name} deviceclass/{name} resourceclaim/{name}
