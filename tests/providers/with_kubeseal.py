@@ -50,6 +50,7 @@ def opens(sealed: Any, **metadata: object) -> bool:
 def imported_keys_open_a_file_that_has_waited() -> None:
     apply(json.dumps(seal("early", "new", "strict", {"user": b"app"})))
     until("skep get sealedsecrets.bitnami.com -n shop", "skep sealing-key import")
+    assert "SealedSecret shop/early: cannot fill" in attempt("skep status").stdout
     secrets = [json.loads(ok(f"skep create secret tls {key} --cert {key}.crt --key {key}.key --dry-run -o json")) for key in ["old", "new"]]
     Path("backup.json").write_text("\ufeff" + json.dumps({"apiVersion": "v1", "kind": "List", "items": secrets}, indent=1), newline="\r\n")
     ok("skep sealing-key import backup.json")

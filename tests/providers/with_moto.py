@@ -89,6 +89,7 @@ def refusals_are_named_and_a_role_is_assumed() -> None:
     reports("role", "ResourceNotFound")
     apply(store("role", keys("guest")))
     reports("role", "AccessDenied")
+    assert "ExternalSecret shop/role: cannot fill" in attempt("skep status").stdout
     apply(store("role", keys("guest"), role=role["Arn"], externalID="shop"))
     has_values("role", user=b"app")
     assert "never uses the credentials" in attempt("skep apply -n shop -f -", store("machine", None)).stderr
