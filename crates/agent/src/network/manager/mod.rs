@@ -165,6 +165,7 @@ impl NetworkManager {
             }
             Command::Admit(member, reply) => {
                 let mut planner = self.handles.network.change();
+                self.handles.network.netd.put_adopted(&planner, &member.pod);
                 planner.add_pod(&member.pod, member.interface.address);
                 drop(planner);
                 self.members.insert(member.pod.metadata.uid.clone(), member);

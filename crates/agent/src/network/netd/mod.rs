@@ -16,7 +16,7 @@ use skep_api::{
     stack::{NetworkOptions, STACK},
 };
 use skep_net_daemon::{AttachedPod, Call, DnsClient, MeshPod, NetdCommand, Process, line};
-use skep_net_plan::{Planner, attachment::Assignment};
+use skep_net_plan::{Planner, attachment::Assignment, facts::reduced};
 use skep_proto::Flow;
 use skep_sys::Locked;
 use tokio::{
@@ -90,6 +90,19 @@ impl Netd {
     pub(super) fn remove(&self, kind: Kind, key: ObjectKey) {
         if let Some(command) = NetdCommand::for_removal(kind, key) {
             self.state.locked().send(&command);
+        }
+    }
+
+    /// Passes on the address of a pod that ran before the agent's start. The planner, and so its snapshot, has none until it admits the pod.
+    pub(super) fn put_adopted(&self, planner: &Planner, pod: &Pod) {
+        let fact = planner.facts().pod(&pod.metadata.key());
+        if !pod.status.pod_ip.is_empty()
+            && fact.is_some_and(|fact| fact.address.is_none())
+            && let Some(pod) = reduced(&pod.clone().into())
+        {
+            let state = self.state.locked();
+            state.send(&NetdCommand::Put(pod));
+            state.send(&NetdCommand::Commit);
         }
     }
 
