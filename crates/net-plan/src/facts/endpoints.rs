@@ -8,13 +8,15 @@ use std::{
 
 use skep_api::{
     AddressType, EndpointConditions, EndpointHints, EndpointPort, EndpointSlice, Object, ObjectKey,
-    ObjectMeta,
+    ObjectMeta, rollout::TrafficShare,
 };
 
 /// An EndpointSlice: endpoints of a service that have the same ports.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Slice {
     name: Box<str>,
+    /// The annotation with a canary's share, for the proxies that start from these facts.
+    share: Option<Box<str>>,
     /// The ports that every endpoint has.
     pub ports: Box<[EndpointPort]>,
     /// The endpoints.
@@ -133,6 +135,7 @@ impl Slice {
         });
         Self {
             name: slice.metadata.name.as_str().into(),
+            share: boxed(slice.metadata.annotations.get(TrafficShare::ANNOTATION)),
             ports: slice.ports.as_slice().into(),
             endpoints: endpoints.collect(),
         }
@@ -158,6 +161,11 @@ impl Slice {
                 name: self.name.to_string(),
                 namespace: service.namespace.clone(),
                 labels: [label].into(),
+                annotations: self
+                    .share
+                    .iter()
+                    .map(|share| (TrafficShare::ANNOTATION.to_owned(), share.to_string()))
+                    .collect(),
                 ..ObjectMeta::default()
             },
             address_type: if is_v6 {

@@ -155,3 +155,18 @@ fn objects_that_the_network_does_not_need_are_left_out() {
     assert!(reduced(&object(secret("Opaque"))).is_none());
     assert!(reduced(&object(secret("kubernetes.io/tls"))).is_some());
 }
+
+#[test]
+fn a_slice_comes_back_with_the_share_of_its_canary() {
+    let mut slice = skep_api::EndpointSlice::default();
+    let meta = &mut slice.metadata;
+    meta.labels
+        .insert(skep_api::EndpointSlice::SERVICE_NAME.to_owned(), "web".to_owned());
+    meta.annotations.insert(
+        skep_api::rollout::TrafficShare::ANNOTATION.to_owned(),
+        "a share".to_owned(),
+    );
+    let mut facts = Facts::default();
+    facts.set(&slice.clone().into());
+    assert_eq!(facts.objects().next().unwrap().meta(), &slice.metadata);
+}
