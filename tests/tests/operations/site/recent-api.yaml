@@ -52,6 +52,15 @@ kind: ExternalSecret
 metadata: {name: db, namespace: $NAME}
 spec: {refreshInterval: 2160h, dataFrom: [{sourceRef: {generatorRef: {kind: Password, name: db}}}]}
 ---
+apiVersion: policy.networking.k8s.io/v1alpha2
+kind: ClusterNetworkPolicy
+metadata: {name: $NAME}
+spec:
+  tier: Baseline
+  priority: 1000
+  subject: {namespaces: {matchLabels: {kubernetes.io/metadata.name: $NAME}}}
+  egress: [{action: Deny, to: [{namespaces: {}}, {networks: [0.0.0.0/0]}]}]
+---
 apiVersion: k8s.cni.cncf.io/v1
 kind: NetworkAttachmentDefinition
 metadata: {name: plant, namespace: $NAME}

@@ -55,7 +55,7 @@ impl Life {
             "[ \"$MUTATED\" = yes ]; [ -c /dev/sensor ]; busybox ip address show net1 | grep 192.168.98; [ $(busybox hostname) = db.example.com ]; busybox wget -qO- 127.0.0.1:53/hosts; {RESOLVE}"
         );
         let commands = format!(
-            "skep get -n {name} volumeattributesclass/{name} deviceclass/{name} resourceclaim/{name}
+            "skep get -n {name} volumeattributesclass/{name} deviceclass/{name} resourceclaim/{name} clusternetworkpolicy/{name}
             [ $(skep get pvc data -n {name} -o 'jsonpath={{.spec.volumeAttributesClassName}}') = {name} ]
             {}",
             exec(name, &format!("set -x; {effects}"))
