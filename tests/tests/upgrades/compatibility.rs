@@ -371,3 +371,23 @@ fn the_chart_and_dependencies_of_an_application_of_format_21_are_kept() {
     );
     assert_eq!(source["dependsOn"][0]["name"], "pulled");
 }
+
+#[test]
+fn a_device_and_a_generated_password_of_format_22_reach_a_new_pod() {
+    let cluster = opened(22);
+    let password = cluster.object("secret/session-key")["data"].take();
+    let container = format!(
+        "{{name: main, image: '{SLEEPER}', envFrom: [{{secretRef: {{name: session-key}}}}], resources: {{limits: {{device.skep.io/sensor: 1}}}}}}"
+    );
+    cluster.apply(&manifest::pod("reader", &container, ""));
+    cluster.ok(&["wait", "--for=condition=Ready", "pod/reader", "--timeout=120s"]);
+    cluster.ok(&[
+        "exec",
+        "reader",
+        "--",
+        "sh",
+        "-c",
+        "[ -c /dev/sensor ] && [ -n \"$password\" ]",
+    ]);
+    assert_eq!(cluster.object("secret/session-key")["data"], password);
+}
