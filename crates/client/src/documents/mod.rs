@@ -62,6 +62,8 @@ fn sort_for_creation(documents: &mut [Document]) {
     documents.sort_by_key(|document| match document.id.kind {
         Kind::MutatingAdmissionPolicy if !has_late_parameters => (Kind::Pod, -2),
         Kind::MutatingAdmissionPolicyBinding if !has_late_parameters => (Kind::Pod, -1),
+        // A pod keeps the network as it was when the pod was created.
+        kind if kind.group() == "k8s.cni.cncf.io" => (Kind::Pod, -3),
         kind => (kind, 0),
     });
 }
