@@ -63,11 +63,13 @@ impl Controller for AttachmentController {
     }
 }
 
-/// One line for each pod that lacks a second interface, for `skep status`.
+/// One line for each pod that waits for a second interface, for `skep status`.
 pub(crate) fn warnings(state: &State) -> impl Iterator<Item = String> {
     pods(state).filter(|pod| is_active(pod)).filter_map(|pod| {
         let problem = match Assignment::of(pod)? {
             Assignment::Waiting(why) => why,
+            // The summary has a finding for this pod.
+            Assignment::Interfaces(_) if pod.is_ready() => return None,
             Assignment::Interfaces(_) => report(pod, ConditionStatus::False)?.to_owned(),
         };
         Some(format!("Pod {}: {problem}", pod.key()))

@@ -7,6 +7,7 @@ use skep_api::{
     Exposure, Kind, NodeCondition, NodeConditionType, ObjectKey, PersistentVolumeClaim, Pod, Resource,
     Service, TelemetryExport, Time, duration::human, node_limits::Limit, rollout,
 };
+use skep_net_plan::attachment::ATTACHED;
 use skep_state::State;
 
 use super::{
@@ -285,7 +286,24 @@ impl Findings {
             );
         }
         self.add_relapses(state, now);
+        self.add_lost_interfaces(state);
         self.0.extend(gated);
+    }
+
+    /// A pod stays ready when it loses a second interface or its lease.
+    fn add_lost_interfaces(&mut self, state: &State) {
+        for pod in state.list::<Pod>(None) {
+            let attached = Condition::find(&pod.status.conditions, ATTACHED);
+            if let Some(lost) =
+                attached.filter(|attached| attached.status == ConditionStatus::False && pod.is_ready())
+            {
+                self.about(
+                    pod,
+                    format_args!("Pod {}: {}", pod.key(), lost.message),
+                    describe("pod", &pod.key()),
+                );
+            }
+        }
     }
 
     /// Between its crashes, a workload has all its pods. One finding for each.
