@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, fmt, time::Duration};
 use skep_api::{
     Application, BackupSchedule, Certificate, ClaimPhase, Condition, ConditionStatus, DeliveryState,
     Exposure, Kind, NodeCondition, NodeConditionType, ObjectKey, PersistentVolumeClaim, Pod, Resource,
-    Service, TelemetryExport, Time, duration::human, node_limits::Limit, rollout,
+    ResourceHealthStatus, Service, TelemetryExport, Time, duration::human, node_limits::Limit, rollout,
 };
 use skep_net_plan::attachment::ATTACHED;
 use skep_state::State;
@@ -43,6 +43,7 @@ impl Summary {
         state
             .list(None)
             .for_each(|certificate| findings.add_certificate(certificate, now));
+        state.list(None).for_each(|pod| findings.add_devices(pod));
         findings.add_workloads(state, now);
         findings.add_conditions(state);
         findings.0
@@ -256,6 +257,30 @@ impl Findings {
             format_args!("certificate {key} {problem}"),
             describe("certificate", &key),
         );
+    }
+
+    fn add_devices(&mut self, pod: &Pod) {
+        let containers = pod.status.container_statuses.iter();
+        let mut allocated = containers.flat_map(|status| &status.allocated_resources_status);
+        let failed = allocated.find(|one| {
+            one.resources
+                .iter()
+                .any(|device| device.health == ResourceHealthStatus::Unhealthy)
+        });
+        if let Some(resource) = failed.filter(|_| !pod.is_terminal() && !pod.metadata.is_deleting()) {
+            self.about(
+                pod,
+                format_args!(
+                    "Pod {}: its {} is unplugged or unhealthy",
+                    pod.key(),
+                    resource.name
+                ),
+                format_args!(
+                    "check the hardware, and its plug-in: skep describe node {}",
+                    pod.spec.node_name
+                ),
+            );
+        }
     }
 
     fn add_workloads(&mut self, state: &State, now: Time) {

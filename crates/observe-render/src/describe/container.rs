@@ -52,7 +52,10 @@ fn one(page: &mut Page, level: usize, container: &Container, status: Option<&Con
     if let Some(status) = status.filter(|status| !status.allocated_resources_status.is_empty()) {
         page.heading(level, "Devices");
         for resource in &status.allocated_resources_status {
-            let ids = resource.resources.iter().map(|one| one.resource_id.as_str());
+            let ids = resource.resources.iter().map(|one| match one.health {
+                skep_api::ResourceHealthStatus::Unhealthy => format!("{} (unhealthy)", one.resource_id),
+                _ => one.resource_id.clone(),
+            });
             page.field(level + 1, &resource.name, ids.collect::<Vec<_>>().join(", "));
         }
     }

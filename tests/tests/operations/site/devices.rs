@@ -122,7 +122,10 @@ fn plug(site: &Site, machine: u8, name: &str, minor: u8) {
 
 fn unplug(site: &Site) {
     site.ok(1, &format!("rm /dev/shm/scale*; {UEVENT}"));
-    site.until(1, "skep get pods -n plant | grep named.*FailedAllocateDevices");
+    site.until(
+        1,
+        "skep get pods -n plant | grep named.*FailedAllocateDevices; skep status | grep 'scale is unplugged'",
+    );
 }
 
 /// Waits until the service reads the device with this minor number, and returns the start time of its container.
