@@ -7,9 +7,6 @@ use crate::{
     custom::{Catalog, Definition},
 };
 
-/// The first format with these kinds.
-pub const SINCE: u32 = 22;
-
 /// Annotation of a store: the URL of AWS in place of the region's. The operator takes that from its environment.
 pub const AWS_ENDPOINT: &str = "skep.io/aws-endpoint";
 

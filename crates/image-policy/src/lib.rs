@@ -12,6 +12,7 @@ mod notation;
 mod rules;
 pub mod scan;
 mod signature;
+mod signers;
 
 pub use annotation::Signatures;
 pub use checker::{Checker, Evidence, Lookup, PolicyDecision, Violation};
@@ -19,5 +20,6 @@ pub use first_of::FirstOf;
 pub use impact::{ScanReports, violating_pods};
 pub use lookup::{VerifyError, verify};
 pub use notation::NotationError;
-pub use signature::{Signature, Signers, verify_blob};
+pub use signature::{Signature, verify_blob};
+pub use signers::Signers;
 pub use skep_api::PublicKey;

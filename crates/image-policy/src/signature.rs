@@ -4,10 +4,10 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use ring::signature::{ECDSA_P256_SHA256_ASN1, RSA_PKCS1_2048_8192_SHA256, UnparsedPublicKey};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use skep_api::{NotationTrust, PublicKey, Time};
+use skep_api::PublicKey;
 use skep_image_registry::{Digest, digest_of};
 
-use crate::notation;
+use crate::{Signers, notation};
 
 /// The largest signed payload: every pod carries a copy. Those of cosign have about 250 bytes.
 pub(crate) const PAYLOAD_BYTES_MAX: usize = 16 << 10;
@@ -27,19 +27,6 @@ pub struct Signature {
     /// An envelope of Notation in base64. The other fields are empty then, but present: earlier releases require them.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     notation: String,
-}
-
-/// Whose signatures are accepted, and when.
-#[derive(Clone, Copy)]
-pub struct Signers<'a> {
-    /// For cosign.
-    pub keys: &'a [PublicKey],
-    /// For Notation.
-    pub notation: Option<&'a NotationTrust>,
-    /// The time at which a signature and its certificates must not have expired.
-    pub at: Time,
-    /// The time by which the certificates must have become valid.
-    pub now: Time,
 }
 
 /// True if `signature` is the key's signature over `message`, as `cosign sign-blob` makes it.

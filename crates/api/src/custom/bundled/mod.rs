@@ -27,21 +27,18 @@ pub const MULTUS_SINCE: u32 = 22;
 /// The first format with ClusterNetworkPolicies.
 pub const CLUSTER_POLICIES_SINCE: u32 = 22;
 
+/// The first format with the kinds of External Secrets Operator and Sealed Secrets.
+const SECRET_OPERATORS_SINCE: u32 = 22;
+
 /// A replica refuses objects of a kind that it lacks, so another kind needs another format.
 const FILES: &[(u32, &str)] = &[
     (GATEWAYS_SINCE, include_str!("gateway.yaml")),
     (METALLB_SINCE, include_str!("metallb.yaml")),
     (MULTUS_SINCE, include_str!("multus.yaml")),
     (crate::csi::SINCE, include_str!("snapshots.yaml")),
-    (
-        crate::secret_operators::SINCE,
-        include_str!("external_secrets.yaml"),
-    ),
-    (crate::secret_operators::SINCE, include_str!("password.yaml")),
-    (
-        crate::secret_operators::SINCE,
-        include_str!("sealed_secrets.yaml"),
-    ),
+    (SECRET_OPERATORS_SINCE, include_str!("external_secrets.yaml")),
+    (SECRET_OPERATORS_SINCE, include_str!("password.yaml")),
+    (SECRET_OPERATORS_SINCE, include_str!("sealed_secrets.yaml")),
     (
         CLUSTER_POLICIES_SINCE,
         include_str!("cluster_network_policy.yaml"),
