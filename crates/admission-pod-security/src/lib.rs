@@ -13,4 +13,4 @@ pub use controls::{CONTROLS, Control};
 pub use harden::{harden, harden_ephemeral};
 pub use policy::{Policy, ineffective_labels};
 pub use standard::{Standard, Violation};
-pub use strict::harden_strictly;
+pub use strict::{harden_strictly, is_added_tmp};

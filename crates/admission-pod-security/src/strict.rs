@@ -6,6 +6,12 @@ use skep_api::{Container, PodSpec, Quantity, Volume, VolumeMount};
 pub(crate) const NAME: &str = "strict";
 
 const TMP: &str = "/tmp";
+const TMP_VOLUME_PREFIX: &str = "skep-tmp-";
+
+/// True for the volume that hardening mounts at `/tmp`. It stands in for the container's own files, so it keeps no pod on its node.
+pub fn is_added_tmp(volume: &Volume) -> bool {
+    volume.empty_dir.is_some() && volume.name.starts_with(TMP_VOLUME_PREFIX)
+}
 
 /// Fills in the fields that containers do not state. Idempotent.
 pub fn harden_strictly(spec: &mut PodSpec) {
@@ -98,7 +104,7 @@ fn mount_tmp(container: &mut Container, volumes: &mut Vec<Volume>) {
         return;
     }
     let name = (0..=volumes.len())
-        .map(|number| format!("tmp-{number}"))
+        .map(|number| format!("{TMP_VOLUME_PREFIX}{number}"))
         .find(|name| volumes.iter().all(|volume| volume.name != *name))
         .expect("there are more names than volumes");
     container.volume_mounts.push(VolumeMount {

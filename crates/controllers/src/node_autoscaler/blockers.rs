@@ -1,5 +1,6 @@
 //! The conditions that keep a node from being removed, apart from a lack of room elsewhere. Errors are clauses for people.
 
+use skep_admission_pod_security::is_added_tmp;
 use skep_api::{
     Machine, Node, ObjectMeta, PersistentVolume, Pod, PodDisruptionBudget, Resource, StorageMedium,
     autoscaling::{SAFE_TO_EVICT, SCALE_DOWN_DISABLED},
@@ -89,7 +90,7 @@ fn check_pod(state: &State, pod: &Pod) -> Result<(), String> {
         return Ok(());
     }
     check_marks(meta, &POD_MARKS)?;
-    let mut volumes = pod.spec.volumes.iter();
+    let mut volumes = pod.spec.volumes.iter().filter(|one| !is_added_tmp(one));
     let local = volumes.find(|one| {
         one.host_path.is_some()
             || one

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use skep_admission::owners::controller_of;
+use skep_admission_pod_security::is_added_tmp;
 use skep_api::{
     Deployment, DeploymentStrategyType, Pod, PodDisruptionBudget, ReplicaSet, Resource, Time, Volume,
     duration,
@@ -110,6 +111,7 @@ fn stays(pod: &Pod, volume: &Volume) -> Result<(), String> {
         || projected.is_some()
         || downward_api.is_some()
         || image.is_some()
+        || is_added_tmp(volume)
     {
         return Ok(());
     }

@@ -1,5 +1,6 @@
 //! Decides which pods of a node are evicted, ignored, or need a flag.
 
+use skep_admission_pod_security::is_added_tmp;
 use skep_api::Pod;
 
 use super::Options;
@@ -34,7 +35,12 @@ pub(super) fn choose(pods: Vec<Pod>, options: &Options) -> Choice {
         if pod.metadata.controller().is_none() {
             alone.push(name.clone());
         }
-        if pod.spec.volumes.iter().any(|volume| volume.empty_dir.is_some()) {
+        if pod
+            .spec
+            .volumes
+            .iter()
+            .any(|volume| volume.empty_dir.is_some() && !is_added_tmp(volume))
+        {
             data.push(name);
         }
         choice.pods.push(pod);

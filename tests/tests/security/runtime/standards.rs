@@ -221,4 +221,5 @@ fn the_patch_of_a_strict_audit_and_the_label_each_give_a_read_only_root_and_limi
         assert_eq!(seen.stdout, "written\n536870912\n");
         assert!(seen.stderr.contains("Read-only file system"), "{}", seen.stderr);
     }
+    run(cluster, &format!("drain {} --dry-run", cluster.node()));
 }
