@@ -5,9 +5,10 @@ use std::{collections::BTreeSet, fmt, time::Duration};
 use skep_api::{
     Application, BackupSchedule, Certificate, ClaimPhase, Condition, ConditionStatus, DeliveryState,
     Exposure, Kind, NodeCondition, NodeConditionType, ObjectKey, PersistentVolumeClaim, Pod, Resource,
-    ResourceHealthStatus, Service, TelemetryExport, Time, duration::human, node_limits::Limit, rollout,
+    ResourceHealthStatus, Service, TelemetryExport, Time, custom::CLUSTER_POLICIES_SINCE, duration::human,
+    node_limits::Limit, rollout,
 };
-use skep_net_plan::attachment::ATTACHED;
+use skep_net_plan::{attachment::ATTACHED, policy::ClusterPolicy};
 use skep_state::State;
 
 use super::{
@@ -33,6 +34,7 @@ impl Summary {
         let mut findings = Findings(Vec::new());
         findings.add_servers(self);
         findings.add_nodes(state);
+        findings.add_ignored_policy(state);
         findings.0.extend(self.full_disks.iter().map(FullDisk::finding));
         state
             .list(None)
@@ -97,6 +99,29 @@ impl Findings {
                 format_args!("controllers: {incident}"),
                 "change or delete the object that it names; `skep events -A` has the details",
             );
+        }
+    }
+
+    /// Admission refuses a policy while such an agent is known, but one may be rolled back, or join, later.
+    fn add_ignored_policy(&mut self, state: &State) {
+        let Some(policy) = state.objects(ClusterPolicy::kind(), None).next() else {
+            return;
+        };
+        for node in awake_nodes(state) {
+            if node
+                .older_agent_format()
+                .is_some_and(|format| format < CLUSTER_POLICIES_SINCE)
+            {
+                self.about(
+                    node,
+                    format_args!(
+                        "node {} does not enforce ClusterNetworkPolicy {}",
+                        node.metadata.name,
+                        policy.meta().name
+                    ),
+                    "upgrade skep there, or drain it",
+                );
+            }
         }
     }
 

@@ -72,4 +72,19 @@ fn network_policies_override_the_baseline_and_yield_to_the_admin_tier() {
     });
     cluster.ok(&words("delete clusternetworkpolicy quarantine"));
     check(&cluster, true, "allows it");
+
+    cluster.apply(
+        "{apiVersion: v1, kind: Node, metadata: {name: old, annotations: {skep.io/agent-format: '21'}}}",
+    );
+    assert!(
+        cluster
+            .try_apply(QUARANTINE)
+            .stderr
+            .contains("node old would ignore the policy")
+    );
+    let status = cluster.skep(&["status"]).stdout;
+    assert!(
+        status.contains("node old does not enforce ClusterNetworkPolicy default-deny"),
+        "{status}"
+    );
 }
