@@ -1,15 +1,18 @@
 //! Evaluates whether policies allow a connection.
 
 use skep_api::{
-    EgressPolicy, EndpointSlice, Ingress, IngressClass, Kind, Namespace, NetworkPolicy, Node, Pod, Resource,
-    Service, default,
+    EgressPolicy, EndpointSlice, Ingress, IngressClass, Kind, Namespace, NetworkPolicy, Node, Object,
+    ObjectKey, Pod, Resource, Service, default,
 };
+use skep_net_gateway::{Route, mesh};
 use skep_net_plan::{
+    attachment::Assignment,
     names::Names,
     policy::ClusterPolicy,
-    reach::{self, Client, Destination, Reachability, Reason},
+    reach::{self, Client, Destination, Reachability, Reason, Server},
 };
 use skep_proto::{CanReachRequest, CanReachResponse};
+use skep_state::State;
 
 use super::{facts::facts_of, names};
 use crate::{blocking::long, failure::Failure, replica::Replica};
@@ -69,6 +72,9 @@ pub(crate) fn can_reach(replica: &Replica, request: &CanReachRequest) -> Result<
                 answer.reasons.push(Reason::Routed(note.to_owned()));
             }
             answer
+                .reasons
+                .extend(caveats(&state, &client, &to).into_iter().map(Reason::Routed));
+            answer
         };
         let answers = found.map(|all| all.into_iter().map(judge));
         answers.map_or_else(Some, Reachability::of_all)
@@ -78,4 +84,46 @@ pub(crate) fn can_reach(replica: &Replica, request: &CanReachRequest) -> Result<
         reaches: answer.allowed,
         reasons: answer.reasons.iter().map(ToString::to_string).collect(),
     })
+}
+
+/// The second interfaces and routes by which the connection may take another way than the one that was judged.
+fn caveats(state: &State, client: &Pod, to: &Destination) -> Vec<String> {
+    let server = match &to.server {
+        Server::Service(service) => return routes_of(state, service),
+        Server::Pod(key) => state.get::<Pod>(key),
+        _ => None,
+    };
+    let note = |pod: &Pod| {
+        let networks = Vec::from_iter(Assignment::confirmed(pod)?.into_iter().map(|one| one.network));
+        Some(format!(
+            "only the pod network is judged: {} is also on {}, where no policy applies",
+            pod.key(),
+            networks.join(", ")
+        ))
+    };
+    [client].into_iter().chain(server).filter_map(note).collect()
+}
+
+fn routes_of(state: &State, service: &ObjectKey) -> Vec<String> {
+    let note = |object: &Object| {
+        let Object::Custom(custom) = object else {
+            return None;
+        };
+        let route = mesh::has_service_parent(custom).then(|| Route::of(state, custom))??;
+        let mut attachments = route
+            .services
+            .iter()
+            .flat_map(|parent| parent.attachments.iter().flatten());
+        attachments.any(|one| one.gateway == *service).then(|| {
+            format!(
+                "{} {} may send requests to other Services: ask about its backends too",
+                object.kind(),
+                object.key()
+            )
+        })
+    };
+    let routes = mesh::KINDS
+        .into_iter()
+        .flat_map(|kind| state.objects(kind.kind(), None));
+    routes.filter_map(|object| note(object)).collect()
 }
