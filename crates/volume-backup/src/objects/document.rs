@@ -5,7 +5,8 @@ use serde_json::Value;
 /// The kind; empty for one of another program, which may have the same name as one of Kubernetes or skep.
 pub fn own_kind(object: &Value) -> &str {
     let group = group(object);
-    let is_own = !group.contains('.') || group.ends_with(".k8s.io") || group == "skep.io";
+    let is_own =
+        !group.contains('.') || group.ends_with(".k8s.io") || ["skep.io", "k8s.cni.cncf.io"].contains(&group);
     if is_own { text(&object["kind"]) } else { "" }
 }
 

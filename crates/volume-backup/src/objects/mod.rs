@@ -60,9 +60,10 @@ const FIRST: [&str; 13] = [
 const POD_MUTATION: &str = "pod mutation";
 
 /// Kinds that have to be there when controllers create pods. Saved pods have been mutated already, and so precede the bindings.
-const BEFORE_CONTROLLERS: [&str; 12] = [
+const BEFORE_CONTROLLERS: [&str; 13] = [
     "Service",
     "ClusterNetworkPolicy",
+    "NetworkAttachmentDefinition",
     "NetworkPolicy",
     "EgressPolicy",
     "LimitRange",
