@@ -105,6 +105,10 @@ fn another_pod_waits_for_the_address(plant: &Plant, owner: &Attached) {
     plant.deploy("twin", "default/plant@lan0");
     plant.wait_for_warning(&format!("is in use by pod default/{}", owner.name));
     let pod = format!("pod/{}", owner.name);
+    assert_contains(
+        &cluster.ok(&["can-reach", &pod, "192.168.99.254:80"]),
+        "is also on default/plant",
+    );
     cluster.ok(&["annotate", "--overwrite", &pod, &format!("{ASSIGNMENT}=mine")]);
     assert_contains(
         &cluster.object(&pod)["metadata"]["annotations"][ASSIGNMENT].to_string(),
