@@ -1,9 +1,9 @@
 //! Decides what becomes of each object and Helm release that an application has dropped.
 
-use std::{cmp::Reverse, collections::BTreeSet};
+use std::{cmp::Reverse, collections::BTreeSet, time::Duration};
 
 use serde_json::Value;
-use skep_api::{Application, ApplicationObject, Kind, ReleaseMethod};
+use skep_api::{Application, ApplicationObject, Kind, ReleaseMethod, duration};
 use skep_client::{ResourceId, discovery, errors::if_permitted, reads};
 
 use super::Pruning;
@@ -255,7 +255,8 @@ fn reason_to_keep(kind: Kind, live: &Value, data: Option<&str>, pruning: Pruning
     }
     let is_definition = kind == Kind::CustomResourceDefinition;
     let holds_data = holds_data(live) && !is_definition || kind == Kind::PersistentVolume;
-    match data.or(holds_data.then_some("its data")) {
+    let password = has_lasting_password(live).then_some("its generated password");
+    match data.or(password).or(holds_data.then_some("its data")) {
         _ if pruning.is_off => Some("pruning is off".to_owned()),
         _ if is_definition && !pruning.delete_definitions => {
             Some("--delete-definitions deletes it, with all its objects".to_owned())
@@ -265,10 +266,24 @@ fn reason_to_keep(kind: Kind, live: &Value, data: Option<&str>, pruning: Pruning
     }
 }
 
+/// True for an ExternalSecret that owns a generated value which no schedule replaces. A volume that stays may open only with it.
+fn has_lasting_password(live: &Value) -> bool {
+    let spec = &live["spec"];
+    let mut sources = spec["dataFrom"].as_array().into_iter().flatten();
+    let interval = spec["refreshInterval"].as_str().map(duration::parse);
+    let is_lasting = spec["target"]["immutable"] == true
+        || matches!(spec["refreshPolicy"].as_str(), Some("CreatedOnce" | "OnChange"))
+        || interval == Some(Ok(Duration::ZERO));
+    live["kind"] == "ExternalSecret"
+        && matches!(spec["target"]["creationPolicy"].as_str(), None | Some("Owner"))
+        && sources.any(|source| source["sourceRef"]["generatorRef"].is_object())
+        && is_lasting
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;
-    use skep_api::Object;
+    use skep_api::{Object, secret_operators::OperatorKind};
     use skep_test_kit::{config_map, namespace};
 
     use super::*;
@@ -298,6 +313,35 @@ mod tests {
             "Deployment PersistentVolumeClaim Namespace VolumeSnapshot"
         );
         assert_eq!(deleted(false, true), "Deployment CustomResourceDefinition");
+    }
+
+    #[test]
+    fn a_password_that_is_generated_once_counts_as_data() {
+        let reason = |mut spec: Value| {
+            spec["dataFrom"] = json!([{"sourceRef": {"generatorRef": {"kind": "Password", "name": "db"}}}]);
+            let live = json!({"kind": "ExternalSecret", "spec": spec});
+            reason_to_keep(
+                OperatorKind::ExternalSecret.kind(),
+                &live,
+                None,
+                Pruning::default(),
+            )
+        };
+        for lasting in [
+            json!({"refreshPolicy": "CreatedOnce"}),
+            json!({"refreshInterval": "0s"}),
+            json!({"refreshInterval": "0"}),
+        ] {
+            assert_eq!(
+                reason(lasting).unwrap(),
+                "--delete-claims deletes it, with its generated password"
+            );
+        }
+        assert_eq!(reason(json!({"refreshInterval": "24h"})), None);
+        assert_eq!(
+            reason(json!({"refreshInterval": "0s", "target": {"creationPolicy": "Orphan"}})),
+            None
+        );
     }
 
     #[test]
