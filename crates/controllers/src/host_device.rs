@@ -36,8 +36,9 @@ impl Controller for HostDeviceController {
         let devices = state.list::<HostDevice>(None);
         if let Some((before, after)) = versions::<Node>(event) {
             let amount = |node: Option<&Node>, device: &HostDevice| offered(node?, &device.resource());
+            let is_edited = before.map(|node| &node.spec) != after.map(|node| &node.spec);
             return devices
-                .filter(|device| amount(before, device) != amount(after, device))
+                .filter(|device| is_edited || amount(before, device) != amount(after, device))
                 .map(Resource::key)
                 .collect();
         }
