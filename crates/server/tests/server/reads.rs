@@ -169,12 +169,13 @@ async fn every_kind_is_listed() {
     let expected = "configmaps endpoints events limitranges namespaces nodes persistentvolumeclaims \
         persistentvolumes pods podtemplates replicationcontrollers resourcequotas secrets \
         serviceaccounts services addresspools alertpolicies apiservices applications backendtlspolicies backupschedules certificates \
-        certificatesigningrequests clusterissuers clusterrolebindings clusterroles clustersecretstores controllerrevisions \
+        certificatesigningrequests clusterissuers clusternetworkpolicies clusterrolebindings clusterroles clustersecretstores controllerrevisions \
         cronjobs csidrivers csinodes csistoragecapacities customresourcedefinitions daemonsets \
         deployments deviceclasses egresspolicies endpointslices externalsecrets flowschemas gatewayclasses gateways \
-        grpcroutes horizontalpodautoscalers httproutes imagepolicies images ingressclasses ingresses \
+        grpcroutes horizontalpodautoscalers hostdevices httproutes imagepolicies images ingressclasses ingresses \
         ipaddresses ipaddresspools issuers jobs l2advertisements \
-        leases mutatingadmissionpolicies mutatingadmissionpolicybindings mutatingwebhookconfigurations networkpolicies nodepools \
+        leases mutatingadmissionpolicies mutatingadmissionpolicybindings mutatingwebhookconfigurations \
+        network-attachment-definitions networkpolicies nodepools \
         passwords poddisruptionbudgets podsecurityconfigurations priorityclasses prioritylevelconfigurations \
         referencegrants replicasets resourceclaims resourceclaimtemplates resourceslices \
         rolebindings roles runtimeclasses scanreports sealedsecrets \
