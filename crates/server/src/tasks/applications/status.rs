@@ -32,10 +32,12 @@ pub(super) async fn report_unknown_server(
     app: &Application,
     source: &ApplicationSource,
 ) -> Result<(), Failure> {
-    let status = SourceStatus {
-        observed: source.fingerprint(),
-        ..app.status.source.clone().unwrap_or_default()
-    };
+    let mut status = app.status.source.clone().unwrap_or_default();
+    status.observed = source.fingerprint();
+    // A client waits until its request is answered.
+    if let Some(request) = app.metadata.annotations.get(ApplicationSource::SYNC) {
+        status.request.clone_from(request);
+    }
     let message = format!(
         "spec.source.server: there is no server {}, see `skep member list`",
         source.server
