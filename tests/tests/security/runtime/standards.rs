@@ -151,7 +151,7 @@ fn the_command_that_an_audit_prints_fixes_the_workload() {
     run(cluster, "rollout status deployment/web --timeout=120s");
     shows(cluster, "audit -n default", "0 of 1");
     assert_prints(&cluster.skep(&words("audit -n typo")), 1, "not found");
-    assert_prints(&cluster.skep(&words("audit --level strict")), 1, "is not a level");
+    assert_prints(&cluster.skep(&words("audit --level severe")), 1, "is not a level");
     assert_prints(&cluster.skep(&words("audit --as reader")), 1, "cannot list");
 }
 
