@@ -22,7 +22,7 @@ SMALL_TYPES = {
     *("Author", "Digest", "Kind", "ObjectKey", "ObjectReference", "Reference", "LabelSelector", "Taint", "TaintEffect"),
     *("CertificateSecretTemplate", "PrivateKeyAlgorithm", "PrivateKeyEncoding", "PrivateKeyRotationPolicy"),
     *("Condition", "ConditionStatus", "HealthCheck", "Outcome", "PoolScoring", "ReclaimPolicy", "ResourceRequirements"),
-    *("ContainerResourceClaim", "ImagePin", "PersistentVolumeClaimSpec", "PolicyRule", "ServiceAllocation"),
+    *("ContainerResourceClaim", "ImagePin", "IoLimits", "PersistentVolumeClaimSpec", "PolicyRule", "ServiceAllocation"),
     # Only its head: the decoder of its body is never inlined. With another deserializer than api's, all kinds show here.
     "Object",
 }
