@@ -105,7 +105,7 @@ pub struct DnsClient {
 /// A connected pod; its namespace may be labelled at any time.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct MeshPod {
-    /// Its uid.
+    /// The pod's uid.
     pub uid: String,
     /// The pod's namespace.
     pub namespace: String,
@@ -126,7 +126,7 @@ pub struct MeshPod {
 /// A connected pod with second interfaces.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct AttachedPod {
-    /// Its uid.
+    /// The pod's uid.
     pub uid: String,
     /// The owner of its network namespace.
     pub process: Process,

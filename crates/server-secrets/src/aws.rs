@@ -15,7 +15,7 @@ use crate::{Transport, hex};
 const ALGORITHM: &str = "AWS4-HMAC-SHA256";
 const CODE_CHARS_MAX: usize = 60;
 
-/// One account's view of one region.
+/// A client of AWS Secrets Manager for one account and region.
 pub(crate) struct Aws {
     pub region: String,
     /// Empty for that of the region.

@@ -32,7 +32,7 @@ pub struct Attachment {
     pub interface: String,
     /// The pod's number among the replicas of its workload, which its successor inherits.
     pub slot: u32,
-    /// How the interface is created.
+    /// The link type and its settings.
     pub link: Link,
     /// The identity towards DHCP servers, and the address of a macvlan interface.
     pub mac: HardwareAddress,

@@ -12,7 +12,7 @@ use super::{
 /// A network that pods can have an interface on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Network {
-    /// How the interfaces are created.
+    /// The link type and its settings.
     pub link: Link,
     /// The MAC address, if the network is for one pod.
     pub mac: Option<HardwareAddress>,

@@ -10,7 +10,6 @@ use skep_state::State;
 use super::{objects, referenced};
 use crate::KeyRing;
 
-/// All objects that are synced.
 pub(crate) fn all(state: &State) -> Vec<&CustomObject> {
     [SecretStore, ClusterSecretStore, ExternalSecret, SealedSecret]
         .into_iter()

@@ -31,7 +31,7 @@ pub(crate) struct Renderer {
     bytes_left: usize,
 }
 
-/// One template at work.
+/// The state of a template's evaluation.
 struct Run<'a> {
     renderer: &'a mut Renderer,
     /// The innermost last; `$` has the empty name.

@@ -47,7 +47,7 @@ pub struct SecondInterface {
 pub struct SecondLink {
     /// True once it has had its addresses and routes.
     pub is_configured: bool,
-    /// Its present addresses.
+    /// The addresses that the interface has now.
     pub addresses: Vec<IpAddr>,
     /// The index of `eth0` with each of its addresses. [`SecondInterface::keep_pod_network`] is due when these change.
     pub pod_network: Vec<(u32, IpAddr)>,
