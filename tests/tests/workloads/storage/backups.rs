@@ -41,13 +41,14 @@ spec:
 
 /// The manual's block in this language.
 fn manual(language: &str) -> &'static str {
-    let mut blocks = include_str!("../../../../docs/storage/backups.md").split("```");
+    let mut blocks = include_str!("../../../../docs/storage/backup-repositories.md").split("```");
     blocks.find_map(|block| block.strip_prefix(language)).unwrap()
 }
 
 /// The manual's schedule and Secret for this repository. It is suspended, so that the test decides when backups are made.
 fn schedule(cluster: &Cluster, repository: &str) {
-    let example = manual("yaml").replace("s3:https://s3.internal/backups/north", repository);
+    let example =
+        super::unindented(manual("yaml")).replace("s3:https://s3.internal/backups/north", repository);
     cluster.apply(&example.replace(
         "{last: 3, daily: 7, weekly: 4}",
         "{last: 2}\n  checkPercent: 100\n  suspend: true",

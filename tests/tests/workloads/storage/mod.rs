@@ -17,13 +17,17 @@ const SOON: Duration = Duration::from_secs(180);
 
 /// The YAML block of the manual that contains this text.
 fn example(with: &str) -> String {
-    let mut blocks = include_str!("../../../../docs/storage/volumes.md")
-        .split("```")
-        .filter_map(|block| block.strip_prefix("yaml"));
-    blocks
-        .find(|block| block.contains(with))
-        .unwrap()
-        .replace("registry.internal/db:v1", SLEEPER)
+    let pages = concat!(
+        include_str!("../../../../docs/storage/volumes.md"),
+        include_str!("../../../../docs/storage/classes.md")
+    );
+    let mut blocks = pages.split("```").filter_map(|block| block.strip_prefix("yaml"));
+    unindented(blocks.find(|block| block.contains(with)).unwrap()).replace("busybox:1.36", SLEEPER)
+}
+
+/// A code block without the indentation of its closing fence.
+fn unindented(block: &str) -> String {
+    block.replace(&block[block.rfind('\n').unwrap()..], "\n")
 }
 
 fn claim(name: &str, class: &str, annotations: &str) -> String {

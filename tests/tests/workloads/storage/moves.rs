@@ -10,10 +10,7 @@ use super::{example, sh, shows, volume_of};
 fn with_database() -> Cluster {
     let cluster = Cluster::start();
     cluster.ok(&words("create rolebinding dev --clusterrole=edit --user=dev"));
-    cluster.apply(&example("kind: StatefulSet").replace(
-        "securityContext",
-        "terminationGracePeriodSeconds: 1\n      securityContext",
-    ));
+    cluster.apply(&example("kind: StatefulSet"));
     sh(&cluster, "db-0", "echo monday >/data/day");
     cluster
 }
