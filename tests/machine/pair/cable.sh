@@ -61,7 +61,13 @@ spec:
         securityContext: {runAsUser: 999, capabilities: {drop: [ALL]}}
         resources: {limits: {device.skep.io/scale: 1}}
 YAML
+# A machine's first container runs code that the emulator has yet to read and translate. Docker alone always comes later, so the
+# limits hold from the second container on.
+plug b 1
+say "the first pod of b: $took ms"
+unplug b
 plug a 1
+say "the first pod of a: $took ms"
 from=a
 for place in a:1 a:2 b:1 a:1 b:2; do
   to=${place%:*}
