@@ -52,6 +52,10 @@ pub const BLUE_GREEN: &str = "skep.io/blue-green";
 /// `true`: a change of a config map or secret that the pods use starts a rollout.
 pub const ROLL_ON_CONFIG_CHANGE: &str = "skep.io/roll-on-config-change";
 
+/// The versions of those that were seen last, as `configmap/NAME=VERSION,…`. It is not in the template, so that a rollback does
+/// not start the same rollout again.
+pub const CONFIG_VERSIONS: &str = "skep.io/config-versions";
+
 /// `true`: `apply` sets `spec.replicas` only when it creates the workload.
 pub const AUTOSCALED: &str = "skep.io/autoscaled";
 

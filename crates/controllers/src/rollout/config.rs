@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use skep_api::{
     Container, EventType, Kind, Object, ObjectKey, Volume,
     hash::{fnv, word},
-    rollout::{KINDS, ROLL_ON_CONFIG_CHANGE, is_on},
+    rollout::{CONFIG_VERSIONS, KINDS, ROLL_ON_CONFIG_CHANGE, is_on},
 };
 use skep_state::{Change, State, StateEvent};
 
-use super::spec::{CONFIG_VERSIONS, template_mut};
+use super::spec::template_mut;
 use crate::{Context, Controller, EventNote, Reconciled};
 
 /// Template annotation whose change starts the rollout.

@@ -2,15 +2,11 @@
 
 use skep_api::{
     Kind, Object, ObjectKey, PodTemplateSpec,
-    rollout::{REQUEST, ROLLED_BACK, RolloutStatus, SETTINGS},
+    rollout::{CONFIG_VERSIONS, REQUEST, ROLLED_BACK, RolloutStatus, SETTINGS},
 };
 use skep_state::{Change, State};
 
 use crate::{deployment::POD_TEMPLATE_HASH, pods::controlled_by};
-
-/// Workload annotation: the versions that were seen last, as `configmap/NAME=VERSION,…`. It is not in the template, so that a
-/// rollback does not start the same rollout again.
-pub(super) const CONFIG_VERSIONS: &str = "skep.io/config-versions";
 
 const CHANGE_CAUSE: &str = "kubernetes.io/change-cause";
 

@@ -6,7 +6,10 @@ mod references;
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
-use skep_api::{BackupSchedule, CustomResourceDefinition, Exposure, FromValue, Service, well_known};
+use skep_api::{
+    BackupSchedule, CustomResourceDefinition, Exposure, FromValue, Service, rollout::CONFIG_VERSIONS,
+    well_known,
+};
 
 use self::document::{group, has_ended, is_deleting, key, name, owners, text};
 pub use self::document::{own_kind, remove};
@@ -342,6 +345,8 @@ fn forget_assignments(document: &mut Value, gets_new_volume: bool) {
     const ANNOTATIONS: &str = "/metadata/annotations";
     match own_kind(document) {
         "Pod" => remove(document, "/spec", &["nodeName", "ephemeralContainers"]),
+        // Restored ConfigMaps and Secrets have new uids, which would count as a change and replace the pods.
+        "Deployment" | "StatefulSet" | "DaemonSet" => remove(document, ANNOTATIONS, &[CONFIG_VERSIONS]),
         "Job" if document["spec"]["manualSelector"] != true => {
             remove(document, "/spec", &["selector"]);
             remove(document, "/metadata/labels", &well_known::OF_JOB);

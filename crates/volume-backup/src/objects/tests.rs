@@ -183,6 +183,21 @@ fn new_pods_are_mutated_and_saved_objects_are_not() {
     );
 }
 
+#[test]
+fn a_workload_forgets_the_versions_of_its_configuration() {
+    for kind in ["Deployment", "StatefulSet", "DaemonSet"] {
+        let annotations = json!({CONFIG_VERSIONS: "secret/key=abcd", "team": "shop"});
+        let saved = [object(
+            "apps/v1",
+            kind,
+            "shop/web",
+            json!({"metadata": {"annotations": annotations}}),
+        )];
+        let restored = &plan(&saved, None, &BTreeSet::new())[0].document;
+        assert_eq!(restored["metadata"]["annotations"], json!({"team": "shop"}));
+    }
+}
+
 fn names<'a>(saved: &'a [Value], namespace: Option<&str>) -> Vec<&'a str> {
     let plan = plan(saved, namespace, &BTreeSet::new());
     plan.iter().map(|one| name(one.saved)).collect()
