@@ -99,6 +99,16 @@ impl Selection {
         self.all || self.selector.is_some()
     }
 
+    /// As [`Self::resolve`], but a type without names selects all its objects.
+    pub(crate) async fn resolve_or_all(&self, ctx: &Context) -> anyhow::Result<Vec<ResourceId>> {
+        let is_only_types = matches!(&self.words[..], [types] if !types.contains('/'));
+        let selection = Self {
+            all: self.all || is_only_types,
+            ..self.clone()
+        };
+        selection.resolve(ctx).await
+    }
+
     async fn of_files(&self, ctx: &Context) -> anyhow::Result<Vec<ResourceId>> {
         if !self.words.is_empty() || self.selects() {
             bail!("when files are given with -f, no resources are named by type, selector or --all");

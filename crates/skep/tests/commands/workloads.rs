@@ -141,3 +141,14 @@ fn expose_and_logs_know_sets_and_jobs() {
     assert_eq!(selector("statefulset/db"), r#"{"app":"db"}"#);
     assert_eq!(selector("job/now"), r#"{"batch.kubernetes.io/job-name":"now"}"#);
 }
+
+#[test]
+fn a_restart_without_a_name_is_of_all_workloads_of_the_type() {
+    let cluster = with_web();
+    cluster.write("db.yaml", &deployment("db", 1));
+    cluster.ok("apply -f db.yaml");
+    assert_eq!(
+        cluster.ok("rollout restart deploy"),
+        "deployment.apps/db restarted\ndeployment.apps/web restarted\n"
+    );
+}

@@ -67,7 +67,14 @@ pub(crate) async fn run(args: RolloutArgs, ctx: &Context) -> anyhow::Result<Exit
         Action::Promote(args) if args.full => send(&args.selection, ctx, Request::PromoteFull).await,
         Action::Promote(args) => send(&args.selection, ctx, Request::Promote).await,
         Action::Abort(selection) => send(&selection, ctx, Request::Abort).await,
-        Action::Restart(selection) => each(workloads(&selection, ctx).await?, ctx, restart::restart).await,
+        Action::Restart(selection) => {
+            each(
+                only_workloads(selection.resolve_or_all(ctx).await?)?,
+                ctx,
+                restart::restart,
+            )
+            .await
+        }
         Action::Pause(selection) => each(deployments(&selection, ctx).await?, ctx, pause::pause).await,
         Action::Resume(selection) => each(deployments(&selection, ctx).await?, ctx, pause::resume).await,
     }
@@ -105,7 +112,10 @@ async fn deployments(selection: &Selection, ctx: &Context) -> anyhow::Result<Vec
 /// # Errors
 /// If an object of another kind is selected, or the server cannot be reached.
 async fn workloads(selection: &Selection, ctx: &Context) -> anyhow::Result<Vec<ResourceId>> {
-    let ids = selection.resolve(ctx).await?;
+    only_workloads(selection.resolve(ctx).await?)
+}
+
+fn only_workloads(ids: Vec<ResourceId>) -> anyhow::Result<Vec<ResourceId>> {
     match ids.iter().find(|id| !KINDS.contains(&id.kind)) {
         Some(id) => bail!("{id} has no rollouts, only deployments, stateful sets and daemon sets have"),
         None => Ok(ids),
