@@ -2,6 +2,7 @@
 
 mod apps;
 mod devices;
+mod endurance;
 mod engine;
 mod life;
 mod lists;

@@ -1,0 +1,135 @@
+//! Three machines under churn and traffic for `SKEP_MINUTES`: no request is lost, and memory, files, disk and rules level off.
+
+mod gauges;
+
+use std::{
+    collections::BTreeMap,
+    env, fs,
+    time::{Duration, Instant},
+};
+
+use skep_tests::{SLEEPER, Site, eventually};
+
+use self::gauges::GAUGES;
+use super::{founded, join};
+
+const MACHINES: [u8; 3] = [1, 2, 3];
+const ROUND: Duration = Duration::from_secs(40);
+const ROUNDS_PER_DRAIN: u32 = 5;
+/// Events are kept for an hour, so a shorter run cannot judge memory and disk.
+const FULL_MINUTES: u64 = 120;
+
+/// By the index of the gauge, and the machine.
+type Readings = BTreeMap<(usize, u8), Vec<u64>>;
+
+#[test]
+#[ignore = "two hours: ./dev endurance"]
+fn no_request_is_lost_and_resources_level_off() {
+    let minutes =
+        env::var("SKEP_MINUTES").map_or(FULL_MINUTES, |text| text.parse().expect("a number of minutes"));
+    let site = under_traffic();
+    let end = Instant::now() + Duration::from_mins(minutes);
+    let mut readings = Readings::new();
+    let mut silent = Vec::new();
+    for round in (1..).take_while(|_| Instant::now() < end) {
+        let began = Instant::now();
+        let before = requests(&site).len();
+        churn(&site, round);
+        eventually("the round ends", Duration::MAX, || {
+            (began.elapsed() >= ROUND).then_some(())
+        });
+        let recent = requests(&site).split_off(before);
+        let is_silent = |machine: &&u8| !recent.contains(&format!("ok 192.168.99.{machine}"));
+        silent.extend(
+            MACHINES
+                .iter()
+                .filter(is_silent)
+                .map(|machine| format!("m{machine} got no answer in round {round}")),
+        );
+        measure(&site, round, &mut readings);
+    }
+    let faults = [
+        growths(&readings, minutes >= FULL_MINUTES),
+        lost_requests(&site),
+        silent,
+    ]
+    .concat();
+    assert!(faults.is_empty(), "{faults:#?}");
+}
+
+fn under_traffic() -> Site {
+    let mut site = founded();
+    for machine in &MACHINES[1..] {
+        assert!(join(&mut site, 1, *machine, "server"));
+    }
+    for (name, text) in [
+        ("traffic.yaml", include_str!("traffic.yaml")),
+        ("tenant.yaml", include_str!("tenant.yaml")),
+    ] {
+        fs::write(site.shared(name), text.replace("$IMAGE", SLEEPER)).expect("a writable directory");
+    }
+    site.ok(
+        1,
+        "skep apply -f /mnt/traffic.yaml; skep rollout status deployment/web",
+    );
+    site.until(1, "[ $(grep ^ok /mnt/requests | sort -u | wc -l) = 3 ]");
+    site
+}
+
+/// A namespace comes and goes, and the web servers are replaced: by a rollout, or by a drain.
+fn churn(site: &Site, round: u32) {
+    let machine = MACHINES[round as usize % MACHINES.len()];
+    let replace = if round.is_multiple_of(ROUNDS_PER_DRAIN) {
+        format!("skep drain m{machine} --ignore-daemonsets; skep uncordon m{machine}")
+    } else {
+        "skep rollout restart deployment/web".into()
+    };
+    let commands = format!(
+        "{replace}
+        tenant=tenant-{round}; skep create namespace $tenant; skep apply -n $tenant -f /mnt/tenant.yaml
+        skep wait -n $tenant --for=condition=Complete job/work --timeout 3m; skep logs -n $tenant job/work | grep sesame
+        skep delete namespace $tenant; skep rollout status deployment/web; skep exec daemonset/client -- sh -c :"
+    );
+    let outcome = site.query(machine, &commands);
+    assert_eq!(outcome.code, 0, "round {round}: {outcome:?}");
+}
+
+fn measure(site: &Site, round: u32, readings: &mut Readings) {
+    for machine in MACHINES {
+        let values = GAUGES.map(|gauge| gauge.read(site, machine));
+        eprintln!("round {round}, m{machine}: {values:?}");
+        for (gauge, value) in values.into_iter().enumerate() {
+            readings.entry((gauge, machine)).or_default().push(value);
+        }
+    }
+}
+
+/// Prints all levels, and returns those that still grow.
+fn growths(readings: &Readings, is_full_run: bool) -> Vec<String> {
+    let mut growing = Vec::new();
+    for ((index, machine), values) in readings {
+        let gauge = &GAUGES[*index];
+        let levels = gauge.levels(values);
+        let line = format!("{} on m{machine}, by quarter: {levels:?}", gauge.name);
+        eprintln!("{line}");
+        if (is_full_run || !gauge.fills_up) && levels[3] > levels[2] + gauge.growth_max {
+            growing.push(line);
+        }
+    }
+    growing
+}
+
+fn lost_requests(site: &Site) -> Vec<String> {
+    let log = requests(site);
+    let lost = Vec::from_iter(
+        log.lines()
+            .filter(|line| line.starts_with("lost"))
+            .map(String::from),
+    );
+    eprintln!("{} of {} requests were lost", lost.len(), log.lines().count());
+    lost
+}
+
+fn requests(site: &Site) -> String {
+    fs::read_to_string(site.shared("requests")).expect("the clients write it")
+}
