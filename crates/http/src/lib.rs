@@ -8,6 +8,7 @@ mod algorithms;
 mod client;
 mod connect;
 mod exchange;
+mod head;
 mod proxy;
 mod server;
 #[cfg(test)]
@@ -20,6 +21,7 @@ pub use algorithms::crypto_provider;
 pub use client::{FetchError, Options, fetch, fetch_over};
 pub use connect::{ConnectError, connect};
 pub use exchange::{exchange, exchange_title_case, send};
+pub use head::HeadFilter;
 pub use server::{Limits, serve, serve_with};
 pub use tls::{ServerTls, Trust, TrustError};
 pub use transport::{Connection, Stream};

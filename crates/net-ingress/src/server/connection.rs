@@ -12,6 +12,7 @@ use hyper::{
     service::service_fn,
 };
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use skep_http::HeadFilter;
 use tokio::{net::TcpStream, time::timeout};
 use tokio_rustls::{TlsStream, server};
 
@@ -129,7 +130,8 @@ async fn serve_http2(worker: Arc<Worker>, shutdown: Shutdown, socket: Socket, cl
     let service = service_fn(move |request| {
         let worker = Arc::clone(&worker);
         let entry = Entry::new(&worker.proxy, &about);
-        async move { Ok::<_, Infallible>(answer(worker, entry, request).await) }
+        let filter = HeadFilter::of(&request);
+        async move { Ok::<_, Infallible>(filter.apply(answer(worker, entry, request).await)) }
     });
     let mut connection = pin!(
         http2::Builder::new(TokioExecutor::new())

@@ -110,3 +110,13 @@ async fn the_cookies_of_an_http2_client_reach_an_http1_service_in_one_line() {
     let cookies: Vec<_> = text.lines().filter(|line| line.starts_with("cookie:")).collect();
     assert_eq!(cookies, ["cookie: a=1; b=2; c=3; d=4"]);
 }
+
+#[tokio::test]
+async fn the_proxys_own_answer_to_head_has_a_length_and_no_body() {
+    let proxy = Proxy::start(&[]).await;
+    let head = Request::head("http://unknown/").body(Full::default()).unwrap();
+    let response = client(&proxy).await.send_request(head).await.unwrap();
+    assert_eq!(response.status(), 404);
+    assert_ne!(response.headers()["content-length"], "0");
+    assert_eq!(response.into_body().collect().await.unwrap().to_bytes(), "");
+}

@@ -8,6 +8,7 @@ use hyper_util::{
     rt::{TokioExecutor, TokioIo, TokioTimer},
     server::{conn::auto::Builder, graceful::Watcher},
 };
+use skep_http::HeadFilter;
 use skep_pki::{Coalescing, Io, Yielding};
 
 use super::{CONNECTION_WINDOW_BYTES, KEEPALIVE_INTERVAL, KEEPALIVE_TIMEOUT, STREAMS_MAX, gateway::Gateway};
@@ -34,7 +35,13 @@ pub(super) async fn serve(http: Http, stream: Box<dyn Io>, gateway: Arc<Gateway>
     let builder = http.builder();
     let connection = builder.serve_connection_with_upgrades(
         TokioIo::new(Coalescing::new(stream)),
-        service_fn(move |request| gateway.clone().serve(request).map(Ok::<_, Infallible>).boxed()),
+        service_fn(move |request| {
+            let filter = HeadFilter::of(&request);
+            let response = gateway.clone().serve(request);
+            response
+                .map(move |response| Ok::<_, Infallible>(filter.apply(response)))
+                .boxed()
+        }),
     );
     let served = Yielding::new(Box::pin(watcher.watch(connection.into_owned())));
     if let Err(error) = served.await {
