@@ -11,11 +11,13 @@ use std::{
 use skep_tests::{SLEEPER, Site, eventually};
 
 use self::gauges::GAUGES;
-use super::{founded, join};
 
 const MACHINES: [u8; 3] = [1, 2, 3];
 const ROUND: Duration = Duration::from_secs(40);
 const ROUNDS_PER_DRAIN: u32 = 5;
+/// With these, the history reaches its limit and the log is purged within the first half of a full run.
+const HISTORY_SIZE: &str = "16Mi";
+const BALLAST_BYTES: u32 = 400_000;
 /// Events are kept for an hour, so a shorter run cannot judge memory and disk.
 const FULL_MINUTES: u64 = 120;
 
@@ -58,9 +60,14 @@ fn no_request_is_lost_and_resources_level_off() {
 }
 
 fn under_traffic() -> Site {
-    let mut site = founded();
-    for machine in &MACHINES[1..] {
-        assert!(join(&mut site, 1, *machine, "server"));
+    let mut site = Site::new();
+    for machine in MACHINES {
+        site.boot(machine);
+        let line = match machine {
+            1 => "skep up --advertise 192.168.99.1".to_owned(),
+            _ => site.ok(1, "skep invite --role server --uses 1"),
+        };
+        assert!(site.up(machine, &format!("{} --history-size {HISTORY_SIZE}", line.trim())));
     }
     for (name, text) in [
         ("traffic.yaml", include_str!("traffic.yaml")),
@@ -87,6 +94,7 @@ fn churn(site: &Site, round: u32) {
     let commands = format!(
         "{replace}
         tenant=tenant-{round}; skep create namespace $tenant; skep apply -n $tenant -f /mnt/tenant.yaml
+        head -c {BALLAST_BYTES} /dev/urandom >ballast; skep create configmap ballast -n $tenant --from-file ballast
         skep wait -n $tenant --for=condition=Complete job/work --timeout 3m; skep logs -n $tenant job/work | grep sesame
         skep delete namespace $tenant; skep rollout status deployment/web; skep exec daemonset/client -- sh -c :"
     );
