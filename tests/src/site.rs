@@ -21,7 +21,8 @@ use crate::{Background, Engine, Lan, Outcome, SLEEPER, eventually, log_file, ske
 
 /// The first process of a machine; its arguments are the host name, its disk, and the shared directory.
 const INIT: &str = r#"hostname "$1"; mkdir -p "$2/lib" "$2/srv/home"
-mount --bind "$2/lib" /var/lib; mount --bind "$2/srv" /srv; mount --bind "$3" /mnt; mount -t tmpfs none /run; mount --make-rshared /
+mount --bind "$2/lib" /var/lib; mount --bind "$2/srv" /srv; mount --bind "$3" /mnt; mount -t tmpfs none /run
+mount -t tmpfs none /dev/shm; mount --make-rshared /
 ip link set lo up; touch /run/booted
 while :; do sleep 3600 & wait; done"#;
 
@@ -75,6 +76,13 @@ impl Site {
         let installed = self.dir.path().join("bin/skep");
         fs::remove_file(&installed).expect("it is installed");
         place(program, &installed);
+    }
+
+    /// Puts a program from below `target/` on the `PATH` of all machines.
+    pub fn provide(&self, program: &str) {
+        let program = crate::kubernetes::in_repository("target").join(program);
+        let name = program.file_name().expect("a file");
+        place(&program, &self.dir.path().join("bin").join(name));
     }
 
     /// Switches a machine on, with its disk as it was left, and waits for its engine.

@@ -20,7 +20,10 @@ fn a_running_workload_is_measured_pinged_and_advised() {
         .replace("POD", &pod)
         .replace("NODE", cluster.node());
     let commands = page
-        .lines()
+        .split("```")
+        .skip(1)
+        .step_by(2)
+        .flat_map(str::lines)
         .filter_map(|line| line.strip_prefix("skep ")?.split('#').next());
     let (undo, others): (Vec<_>, Vec<_>) = commands.partition(|command| command.contains("undo"));
     assert!(others.len() > 30);

@@ -6,6 +6,7 @@ mod endurance;
 mod engine;
 mod life;
 mod lists;
+mod manual;
 mod recovery;
 mod repositories;
 mod restores;

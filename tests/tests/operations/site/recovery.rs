@@ -4,7 +4,7 @@ use skep_tests::{Site, assert_contains};
 
 use super::{
     apps::{Flavour, Release, exec},
-    founded, join, schedule,
+    founded, join, manual, schedule,
 };
 
 const PAGE: &str = include_str!("../../../../docs/operate/recovery.md");
@@ -109,48 +109,10 @@ fn assert_has_rows(site: &Site, workstation: u8) {
     );
 }
 
-/// In the output of the page, `...` stands for any text; a command with it is the line that an earlier step has printed.
 fn follow(site: &Site, heading: &str) {
     let section = PAGE
         .split("\n## ")
         .find(|section| section.starts_with(heading))
         .expect("the section");
-    let parts = Vec::from_iter(section.split("```"));
-    assert!(parts.len() > 4, "{heading} has no steps");
-    let mut printed = String::new();
-    for [text, block] in parts.as_chunks().0 {
-        let machine = text.rsplit_once("On `m").expect("each step names its machine").1[..1]
-            .parse()
-            .expect("its number");
-        for exchange in block.split("$ ").skip(1) {
-            let (command, shown) = exchange.split_once('\n').expect("a whole line");
-            let command = match command.split_once("...") {
-                Some((start, _)) => &printed[printed.rfind(start).expect("an earlier step prints it")..],
-                None => command,
-            };
-            let command = command.lines().next().unwrap_or_default();
-            let expected = shown
-                .lines()
-                .flat_map(|line| line.split("..."))
-                .map(str::trim)
-                .filter(|part| !part.is_empty());
-            if command.starts_with("skep up") {
-                assert!(site.up(machine, command), "{command}");
-                continue;
-            }
-            // A person repeats the command until the cluster has settled.
-            let output = match command {
-                "skep status" => site.until(
-                    machine,
-                    &format!(
-                        "skep status >/run/status; grep -qF '{}' /run/status; cat /run/status",
-                        expected.clone().last().expect("the step shows a verdict")
-                    ),
-                ),
-                _ => site.ok(machine, &format!("exec 2>&1; {command}")),
-            };
-            expected.for_each(|part| assert_contains(&output, part));
-            printed += &output;
-        }
-    }
+    manual::follow(site, section);
 }

@@ -1,8 +1,7 @@
-//! The days after a stack's first deployment: Compose's commands, images that move, and the manual's walk-through.
+//! The days after a stack's first deployment: Compose's commands, and images that move.
 
 mod images;
 mod sequences;
-mod walk_through;
 
 use skep_tests::Site;
 
