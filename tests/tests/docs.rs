@@ -90,6 +90,16 @@ fn every_relative_link_resolves() {
 }
 
 #[test]
+fn the_contents_list_every_page_for_users() {
+    let docs = root().join("docs");
+    let summary = fs::read_to_string(docs.join("SUMMARY.md")).unwrap();
+    let known = Vec::from_iter(targets(&summary).chain(["SUMMARY.md", "develop", "decisions"]));
+    let mut unlisted = pages_in(&docs, true);
+    unlisted.retain(|page| !known.iter().any(|path| page.starts_with(docs.join(path))));
+    assert!(unlisted.is_empty(), "add these to SUMMARY.md: {unlisted:#?}");
+}
+
+#[test]
 fn missing_files_and_headings_do_not_resolve() {
     let readme = root().join("README.md");
     assert!(resolves(&readme, "#skep"));

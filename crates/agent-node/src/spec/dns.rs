@@ -1,4 +1,4 @@
-//! A pod's DNS configuration. There is no cluster DNS: ClusterFirst uses the node's name servers.
+//! A pod's DNS configuration. On a node without cluster DNS, ClusterFirst uses the node's name servers.
 
 use std::net::IpAddr;
 

@@ -8,9 +8,11 @@ use super::{Cli, help::GROUPS};
 const INTRODUCTION: &str = "\
 # Commands and flags
 
-This page is generated from the program: `UPDATE_EXPECT=1 ./dev test -p skep reference` writes it.
-`skep COMMAND --help` also shows examples.
+These pages are generated from the program. `skep COMMAND --help` and `man skep-COMMAND` also show examples.
 
+";
+
+const CONVENTIONS: &str = "
 ## Conventions
 
 - `ls` and `list` are the same command. So are `rm` and `remove`, which also stand for `revoke` and `uninstall`.
@@ -33,22 +35,31 @@ This page is generated from the program: `UPDATE_EXPECT=1 ./dev test -p skep ref
 fn the_reference_has_every_command_and_flag() {
     // Not built, so that the subcommands inherit neither the global flags nor `--help`.
     let root = Cli::command();
-    let mut page = INTRODUCTION.to_owned() + &table(&root);
+    let directory = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/commands");
+    let mut index = INTRODUCTION.to_owned();
     for (title, names) in GROUPS {
-        page += &format!("\n## {title}\n");
+        let file = title
+            .trim_end_matches(" commands")
+            .to_lowercase()
+            .replace(' ', "-")
+            + ".md";
+        let mut page = format!("# {title}\n");
+        let mut links = Vec::new();
         for name in names {
             page += &section("skep", root.find_subcommand(name).unwrap());
+            links.push(format!("[{name}](commands/{file}#skep-{name})"));
         }
+        expect_file![format!("{directory}/{file}")].assert_eq(&page);
+        index += &format!("- **{title}:** {}\n", links.join(", "));
     }
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/commands.md");
-    expect_file![path].assert_eq(&page);
+    expect_file![format!("{directory}.md")].assert_eq(&(index + CONVENTIONS + &table(&root)));
 }
 
 /// A command, followed by its subcommands.
 fn section(parent: &str, command: &Command) -> String {
     let name = format!("{parent} {}", command.get_name());
     let about = prose(command.get_about()) + &list("Alias", command.get_visible_aliases());
-    let own = format!("\n### {name}\n\n{about}\n{}", table(command));
+    let own = format!("\n## {name}\n\n{about}\n{}", table(command));
     let subcommands = command.get_subcommands().filter(|sub| !sub.is_hide_set());
     subcommands.fold(own, |text, sub| text + &section(&name, sub))
 }
