@@ -46,7 +46,8 @@ export function updateSidebar(current, namespace) {
     );
   const inGroup = (/** @type {View["group"]} */ group) =>
     VIEWS.filter((view) => view.group === group && isOffered(view));
-  update(links, inGroup("Site").map(entry), h("h2", {}, "Details"), inGroup("Details").map(entry));
+  const manual = h("a", { href: "manual/", target: "_blank" }, "Manual");
+  update(links, inGroup("Site").map(entry), h("h2", {}, "Details"), inGroup("Details").map(entry), manual);
   const user = h("div", {}, h("a", { href: href("account") }, "Account"), h("small", {}, account.user));
   update(footer, user, h("button", { onclick: leave }, "Sign out"));
 }

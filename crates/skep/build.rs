@@ -1,4 +1,4 @@
-//! Chooses the linker's options: for a fast start without optimization, and for a small program with it.
+//! Hands the manual to the compiler, and chooses the linker's options: for a fast start without optimization, and for a small program with it.
 
 use std::{env, fs, path::PathBuf, process::Command};
 
@@ -11,6 +11,7 @@ const PROBE: &str =
 
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");
+    copy_manual();
     println!("cargo::rustc-check-cfg=cfg(unoptimized)");
     if env::var("OPT_LEVEL").is_ok_and(|level| level == "0") {
         println!("cargo::rustc-cfg=unoptimized");
@@ -21,6 +22,17 @@ fn main() {
             println!("cargo::rustc-link-arg-bins={option}");
         }
     }
+}
+
+/// `./dev` builds the manual's archive, and names it in `SKEP_MANUAL`. Without the variable, the copy is empty.
+fn copy_manual() {
+    println!("cargo::rerun-if-env-changed=SKEP_MANUAL");
+    let archive = env::var("SKEP_MANUAL").map(|path| {
+        println!("cargo::rerun-if-changed={path}");
+        fs::read(path).expect("SKEP_MANUAL names a file")
+    });
+    let directory = PathBuf::from(env::var_os("OUT_DIR").expect("cargo sets OUT_DIR"));
+    fs::write(directory.join("manual.tar.zst"), archive.unwrap_or_default()).expect("OUT_DIR is writable");
 }
 
 /// Links and runs a small program with the option. GNU ld folds nothing, and glibc reads packed relocations from 2.36 on.

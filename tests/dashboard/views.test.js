@@ -16,6 +16,7 @@ function signedIn(steps, command = "dashboard") {
 describe("the dashboard", () => {
   after(() => browser.close());
   it("signs in once with a link, and out", signsIn);
+  it("serves the manual with search, out of reach of the token", signedIn(searchesManual));
   it("says why a pod is pending", signedIn(explainsPending));
   it("merges, follows and filters logs, as text", signedIn(showsLogs));
   it("runs a shell and an editor", signedIn(runsShell));
@@ -40,6 +41,19 @@ async function signsIn() {
   await visit(link, (page) => sees(page, "[role=alert]", "was used already"));
   assert.equal((await fetch(new URL("api/nodes", link))).status, 401);
   assert.match((await fetch(link)).headers.get("content-security-policy") ?? "", /default-src 'none'/);
+}
+
+/** @param {Page} page */
+async function searchesManual(page) {
+  const link = await page.getByRole("link", { name: "Manual" }).getAttribute("href");
+  await page.goto(new URL(`${link}`, page.url()).href);
+  assert.equal(await page.evaluate(() => origin), "null");
+  await sees(page, "nav a", "Troubleshooting");
+  await page.keyboard.press("/");
+  await page.getByRole("searchbox").pressSequentially("most servers lost");
+  await follow(page, /Recovery » Most servers are lost/);
+  await sees(page, "pre", "skep server recover");
+  assert.equal((await fetch(new URL("absent.html", page.url()))).status, 404);
 }
 
 /** @param {Page} page */

@@ -199,6 +199,8 @@ pub struct DashboardConfig {
     pub oidc_scopes: Vec<String>,
     /// The directories of the channels whose sites the dashboard shows.
     pub channels: Vec<PathBuf>,
+    /// The manual's site as a tar archive, compressed with zstd; may be empty.
+    pub manual: &'static [u8],
 }
 
 impl Default for DashboardConfig {
@@ -209,6 +211,7 @@ impl Default for DashboardConfig {
             oidc_secret_file: None,
             oidc_scopes: Vec::new(),
             channels: Vec::new(),
+            manual: &[],
         }
     }
 }

@@ -25,6 +25,9 @@ use skep_client::Context;
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
+/// The manual as a site, in a tar archive compressed with zstd. Empty in a build without it.
+static MANUAL: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/manual.tar.zst"));
+
 /// Stack size of the daemon's threads: half the default is plenty for optimized code, whose frames are a fraction as large.
 const DAEMON_STACK_BYTES: usize = if cfg!(unoptimized) { 16 << 20 } else { 1 << 20 };
 

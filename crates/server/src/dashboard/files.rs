@@ -64,11 +64,16 @@ static FILES: &[(&str, &str)] = embedded![
 pub(super) fn find(path: &str) -> Option<(&'static str, &'static str)> {
     let path = if path.is_empty() { "index.html" } else { path };
     let (_, text) = FILES.iter().find(|(name, _)| *name == path)?;
-    let media_type = match path.rsplit_once('.')?.1 {
-        "html" => "text/html; charset=utf-8",
-        "css" => "text/css; charset=utf-8",
-        "svg" => "image/svg+xml",
-        _ => "text/javascript; charset=utf-8",
-    };
-    Some((media_type, text))
+    Some((media_type(path), text))
+}
+
+pub(super) fn media_type(path: &str) -> &'static str {
+    match path.rsplit('.').next() {
+        Some("html") => "text/html; charset=utf-8",
+        Some("css") => "text/css; charset=utf-8",
+        Some("js") => "text/javascript; charset=utf-8",
+        Some("svg") => "image/svg+xml",
+        Some("png") => "image/png",
+        _ => "text/plain; charset=utf-8",
+    }
 }

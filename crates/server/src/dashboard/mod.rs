@@ -9,6 +9,7 @@ mod code_flow;
 mod edit;
 mod files;
 mod links;
+mod manual;
 mod nodes;
 mod operations;
 mod overview;
@@ -25,6 +26,7 @@ use http::{HeaderName, HeaderValue, Method, StatusCode, header, request::Parts};
 use http_body_util::Full;
 use hyper::body::Incoming;
 pub(crate) use links::Links;
+pub(crate) use manual::Manual;
 pub(crate) use operations::Operations;
 pub(crate) use service::DashboardService;
 pub(crate) use sign_in::Peer;
@@ -59,6 +61,7 @@ pub(crate) struct Dashboard {
     pub metrics: MetricsService,
     pub history: HistoryService,
     pub links: Links,
+    pub manual: Manual,
     pub operations: Operations,
     pub attempts: attempts::Attempts,
     pub config: DashboardConfig,
@@ -83,13 +86,19 @@ pub(crate) async fn serve(dashboard: Arc<Dashboard>, request: http::Request<Inco
 
 async fn route(dashboard: &Arc<Dashboard>, request: &Parts, body: Incoming) -> Result<Response, ApiError> {
     let Some(path) = request.uri.path().strip_prefix(ROOT) else {
-        return Ok(redirect());
+        return Ok(redirect(ROOT));
     };
+    if path == "manual" {
+        return Ok(redirect("manual/"));
+    }
     let answer = match (&request.method, path.strip_prefix("api/")) {
         _ if request.uri.path().starts_with(operations::PATH) => {
             dashboard.operations.answer(request, body).await?
         }
         (&Method::GET | &Method::HEAD, None) => {
+            if let Some(page) = path.strip_prefix("manual/") {
+                return dashboard.manual.answer(page).await;
+            }
             let (media_type, text) = files::find(path).ok_or_else(not_found)?;
             return Ok(content(media_type, text));
         }
@@ -116,10 +125,10 @@ fn not_found() -> ApiError {
     )
 }
 
-fn redirect() -> Response {
+fn redirect(location: &'static str) -> Response {
     let mut response = Response::default();
     *response.status_mut() = StatusCode::TEMPORARY_REDIRECT;
-    set(&mut response, header::LOCATION, ROOT);
+    set(&mut response, header::LOCATION, location);
     response
 }
 
@@ -129,8 +138,10 @@ fn content(media_type: &'static str, bytes: impl Into<Bytes>) -> Response {
     response
 }
 
+/// A header that the response has already stays.
 fn set(response: &mut Response, name: HeaderName, value: &'static str) {
     response
         .headers_mut()
-        .insert(name, HeaderValue::from_static(value));
+        .entry(name)
+        .or_insert(HeaderValue::from_static(value));
 }

@@ -10,7 +10,7 @@ use crate::{
     agent_sessions::{Greeting, Sessions, Wakes},
     alerts::{Alerts, Queues},
     authorize::Authorizer,
-    dashboard::{Dashboard, Links, Operations},
+    dashboard::{Dashboard, Links, Manual, Operations},
     grpc::{ClusterService, HistoryService, MetricsService, Tunneled},
     history::History,
     images::Images,
@@ -180,6 +180,7 @@ impl Handles {
             metrics: self.metrics_service(),
             history: self.history_service(),
             links: Links::default(),
+            manual: Manual::new(self.dashboard.manual),
             operations: Operations::new(
                 self.replica.clone(),
                 self.authorizer.clone(),

@@ -102,6 +102,7 @@ impl AccessArgs {
             oidc,
             audit,
             dashboard: DashboardConfig {
+                manual: crate::MANUAL,
                 listen: self.dashboard_listen,
                 session_lifetime: self
                     .dashboard_session_lifetime

@@ -31,7 +31,7 @@ pub(crate) async fn run(args: CompletionArgs, _: &Context) -> anyhow::Result<Exi
     Ok(ExitCode::SUCCESS)
 }
 
-fn script(shell: &str) -> Vec<u8> {
+pub(super) fn script(shell: &str) -> Vec<u8> {
     let shell = match shell {
         "zsh" => Shell::Zsh,
         "fish" => Shell::Fish,

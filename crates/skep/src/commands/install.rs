@@ -2,11 +2,16 @@
 
 mod crun;
 mod daemon_json;
+mod docs;
 mod service;
 mod tpm;
 mod unit;
 
-use std::{env, fs, path::Path, process::ExitCode};
+use std::{
+    env, fs,
+    path::{Path, PathBuf},
+    process::ExitCode,
+};
 
 use anyhow::{Context as _, ensure};
 use clap::Args;
@@ -27,6 +32,7 @@ Examples:
   sudo skep install --tpm up
   sudo skep install server --init --advertise 10.0.0.1
   sudo skep install agent --join 10.0.0.1:7443 --token-file /media/stick/token
+  sudo skep install --docs /usr/local/share
 
 The service is enabled and started, or restarted with the new flags; containers keep running. A join token is copied to
 /etc/skep, where only root can read it; with --tpm it is sealed in the data directory.")]
@@ -40,12 +46,15 @@ pub(crate) struct InstallArgs {
     /// Register the installed crun with the engine, without asking; without a COMMAND, do only that
     #[arg(long)]
     crun: bool,
+    /// Write man pages, shell completions and the manual below this directory, and install no service
+    #[arg(long, value_name = "DIRECTORY", conflicts_with_all = ["words", "crun", "force", "TpmArgs"])]
+    docs: Option<PathBuf>,
     #[command(flatten)]
     keys: TpmArgs,
     /// `up`, `server` or `agent`, with its flags
     #[arg(
         value_name = "COMMAND",
-        required_unless_present = "crun",
+        required_unless_present_any = ["crun", "docs"],
         trailing_var_arg = true
     )]
     words: Vec<String>,
@@ -56,6 +65,10 @@ pub(crate) struct InstallArgs {
 /// # Errors
 /// If the daemon would refuse its flags, the machine has no systemd, or the service does not start.
 pub(crate) async fn run(args: &InstallArgs) -> anyhow::Result<ExitCode> {
+    if let Some(share) = &args.docs {
+        docs::write(share)?;
+        return Ok(ExitCode::SUCCESS);
+    }
     if args.words.is_empty() {
         crun::register(Docker::DEFAULT_HOST).await?;
         return Ok(ExitCode::SUCCESS);
