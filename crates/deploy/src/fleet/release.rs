@@ -230,6 +230,7 @@ impl<'a> Manifests<'a> {
         let ending = session.prune_when_steady(
             record,
             (&wanted, &[]),
+            &wanted,
             is_pending.then_some(options.pruning),
             print_line,
         );

@@ -1,5 +1,5 @@
 //! The end of an installation: the wait for its workloads, and the pruning that depends on it.
-
+/// Otherwise those among its `plain` manifests only have to survive their start, and Helm's verdict stands for charts.
 use std::{cell::RefCell, time::Duration};
 
 use skep_api::ApplicationObject;
@@ -53,8 +53,9 @@ impl Installation<'_> {
                 record.await_children(options).await;
             }
             let pending = is_pending.then_some(self.pruning);
+            let plain = Vec::from_iter(documents.iter().map(entry_of));
             is_pending = session
-                .prune_when_steady(record, wanted, pending, print_line)
+                .prune_when_steady(record, wanted, &plain, pending, print_line)
                 .await?
                 .is_pending;
         }
@@ -140,12 +141,16 @@ impl Session<'_> {
         &self,
         record: &mut Record<'_>,
         wanted: (&[ApplicationObject], &[String]),
+        plain: &[ApplicationObject],
         pending: Option<Pruning>,
         print_line: impl Fn(&str) -> anyhow::Result<()> + Copy,
     ) -> anyhow::Result<app::Pruned> {
         if self.options.roll_back || pending.is_some() {
             let steady = async || rollout::until_steady(self.ctx, wanted.0, self.options.timeout).await;
             self.retry(steady).await?;
+        } else if !self.options.is_pull {
+            let started = async || rollout::until_started(self.ctx, plain, self.options.timeout).await;
+            self.retry(started).await?;
         }
         let Some(pruning) = pending else {
             return Ok(app::Pruned::default());

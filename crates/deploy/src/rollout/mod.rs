@@ -17,7 +17,7 @@ use skep_api::{
 };
 use skep_client::{Context, ResourceId, live, reads};
 
-pub(crate) use steady::until_steady;
+pub(crate) use steady::{until_started, until_steady};
 pub use workload::Workload;
 
 /// Template annotation: a new value changes the template, and so starts a rollout.

@@ -11,12 +11,32 @@ use super::{Workload, explain, until_complete_is, within};
 
 /// How long a workload has to stay ready; Nomad's `min_healthy_time` has the same default.
 const STEADY: Duration = Duration::from_secs(10);
+/// The same where only the exit code depends on it: enough for a program that fails at its start.
+const STARTED: Duration = Duration::from_secs(3);
 
 /// Waits until the ready workloads among `objects` that lack a readiness probe have stayed ready for a while. One that does not
 /// has `timeout` to recover; 0 for no limit.
 pub(crate) async fn until_steady(
     ctx: &Context,
     objects: &[ApplicationObject],
+    timeout: Duration,
+) -> anyhow::Result<()> {
+    until_ready_for(ctx, objects, STEADY, timeout).await
+}
+
+/// As [`until_steady`], for a shorter while.
+pub(crate) async fn until_started(
+    ctx: &Context,
+    objects: &[ApplicationObject],
+    timeout: Duration,
+) -> anyhow::Result<()> {
+    until_ready_for(ctx, objects, STARTED, timeout).await
+}
+
+async fn until_ready_for(
+    ctx: &Context,
+    objects: &[ApplicationObject],
+    period: Duration,
     timeout: Duration,
 ) -> anyhow::Result<()> {
     let ids = objects.iter().filter_map(|object| {
@@ -27,14 +47,14 @@ pub(crate) async fn until_steady(
     let limit = if timeout.is_zero() {
         timeout
     } else {
-        timeout + STEADY
+        timeout + period
     };
     let watches = ids.map(async |id| {
         let workload = reads::find(ctx, &id).await?.map(Workload::of).transpose()?;
         if !workload.as_ref().is_some_and(has_unprobed_pods) {
             return Ok(());
         }
-        let steady = within(limit, stays_ready(ctx, &id)).await;
+        let steady = within(limit, stays_ready(ctx, &id, period)).await;
         if steady.is_err() {
             explain(ctx, &id).await;
         }
@@ -43,8 +63,8 @@ pub(crate) async fn until_steady(
     try_join_all(watches).await.map(drop)
 }
 
-async fn stays_ready(ctx: &Context, id: &ResourceId) -> anyhow::Result<()> {
-    while let Ok(relapse) = tokio::time::timeout(STEADY, until_complete_is(ctx, id, false)).await {
+async fn stays_ready(ctx: &Context, id: &ResourceId, period: Duration) -> anyhow::Result<()> {
+    while let Ok(relapse) = tokio::time::timeout(period, until_complete_is(ctx, id, false)).await {
         relapse?;
         until_complete_is(ctx, id, true).await?;
     }

@@ -1,4 +1,4 @@
-//! `--rollback-on-failure` with containers that have no readiness probe, and count as ready until they crash.
+//! Releases with containers that have no readiness probe, and count as ready until they crash.
 
 use skep_tests::{Cluster, SLEEPER, manifest};
 
@@ -10,6 +10,16 @@ fn a_release_without_probes_that_crashes_after_its_start_is_rolled_back() {
     let workstation = two_releases(&cluster, "", 2);
     workstation.refuses(UPGRADE, "rolled back to release 1");
     workstation.prints("skep get deployment/web -o yaml", &["exec /start"]);
+}
+
+#[test]
+fn a_release_that_crashes_at_its_start_is_not_reported_as_installed() {
+    let cluster = Cluster::start();
+    let workstation = two_releases(&cluster, "", 0);
+    workstation.refuses(
+        "skep bundle install shop-2.bundle --timeout 8s",
+        "deployment.apps/web",
+    );
 }
 
 #[test]
