@@ -3,9 +3,9 @@
 use crate::{
     plugins::{
         attachments, claim, cluster_network_policy, default_tolerations, dns_config, foreign_controllers,
-        host_devices, image_volumes, ingress, limit_ranger, memory_pressure, missing_owners, pod_defaults,
-        pod_security, priority, rollout_format, run_once, runtime_class, selector, service_account,
-        stack_images, storage_protection, template_warnings, tier, token,
+        host_devices, image_volumes, ingress, limit_ranger, memory_pressure, missing_owners,
+        own_certificates, pod_defaults, pod_security, priority, rollout_format, run_once, runtime_class,
+        selector, service_account, stack_images, storage_protection, template_warnings, tier, token,
     },
     review::Step,
     server_step::ServerStep,
@@ -57,6 +57,7 @@ pub static STEPS: &[Step] = &[
     Step::Check("MissingOwners", missing_owners::check),
     Step::Check("NetworkAttachments", attachments::check),
     Step::Check("DnsConfig", dns_config::check),
+    Step::Check("OwnCertificates", own_certificates::check),
     Step::Create("SelectorOverlap", selector::warn),
     Step::Server(ServerStep::ObjectIdentity),
     Step::Server(ServerStep::PodSecurityAudit),
@@ -122,6 +123,7 @@ mod tests {
             MissingOwners
             NetworkAttachments
             DnsConfig
+            OwnCertificates
             SelectorOverlap
             ObjectIdentity
             PodSecurityAudit

@@ -14,6 +14,7 @@ pub(crate) mod limit_ranger;
 pub(crate) mod memory_pressure;
 pub(crate) mod missing_owners;
 pub mod mutual_tls;
+pub(crate) mod own_certificates;
 pub(crate) mod pod_defaults;
 pub(crate) mod pod_security;
 pub(crate) mod priority;

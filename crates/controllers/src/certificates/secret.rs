@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use skep_admission::certificates::CERTIFICATE_NAME;
 use skep_api::{
     Certificate, CertificateSecretTemplate, ObjectKey, ObjectMeta, Secret,
     hash::{fnv, word},
@@ -10,9 +11,6 @@ use skep_state::State;
 
 /// The type of secrets with a certificate and its key.
 pub const TLS_SECRET: &str = "kubernetes.io/tls";
-
-/// The annotation with the name of the Certificate that a secret belongs to.
-const CERTIFICATE: &str = "cert-manager.io/certificate-name";
 
 const ISSUER: &str = "cert-manager.io/issuer-name";
 const ISSUER_KIND: &str = "cert-manager.io/issuer-kind";
@@ -40,7 +38,7 @@ pub fn filled(certificate: &Certificate, present: Option<&Secret>, data: BTreeMa
     secret.data.extend(data);
     let issuer = &certificate.spec.issuer_ref;
     let annotations = [
-        (CERTIFICATE, certificate.metadata.name.clone()),
+        (CERTIFICATE_NAME, certificate.metadata.name.clone()),
         (ISSUER, issuer.name.clone()),
         (ISSUER_KIND, issuer.kind.clone()),
         (ISSUER_GROUP, issuer.group.clone()),
@@ -74,7 +72,7 @@ pub fn labelled(certificate: &Certificate, secret: &Secret) -> Option<Secret> {
 
 /// The Certificate that a secret belongs to.
 pub(super) fn holder<'a>(state: &'a State, secret: &Secret) -> Option<&'a Certificate> {
-    let name = secret.metadata.annotations.get(CERTIFICATE)?;
+    let name = secret.metadata.annotations.get(CERTIFICATE_NAME)?;
     let holder = state.get::<Certificate>(&ObjectKey::new(&secret.metadata.namespace, name))?;
     (holder.spec.secret_name == secret.metadata.name).then_some(holder)
 }

@@ -55,7 +55,7 @@ impl FromIterator<Finding> for Attention {
 
 impl Finding {
     /// Messages come from pods and other programs too, and must not pass for further lines.
-    pub(super) fn new(
+    pub fn new(
         subject: Option<(Kind, ObjectKey)>,
         problem: impl fmt::Display,
         remedy: impl fmt::Display,

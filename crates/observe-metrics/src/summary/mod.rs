@@ -71,6 +71,9 @@ pub struct Summary {
     /// Clients get these as findings.
     #[serde(skip)]
     pub full_disks: Vec<FullDisk>,
+    /// Findings about TLS Secrets that no Certificate renews; set by the server, which can parse them.
+    #[serde(skip)]
+    pub own_certificates: Vec<Finding>,
     /// One for each BackupSchedule.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub backups: Vec<Backups>,

@@ -2,6 +2,7 @@
 
 pub(crate) mod node;
 mod own;
+pub(crate) mod own_certificates;
 mod scrape;
 mod summary;
 

@@ -8,6 +8,7 @@ use skep_state::State;
 use skep_store::{MemberStatus, Role};
 use tokio::time::{Instant, timeout};
 
+use super::own_certificates::add_own_certificates;
 use crate::{blocking::long, clock::now, join, replica::Replica, usage::Usage};
 
 /// The kinds whose names a summary may show.
@@ -30,6 +31,7 @@ pub(crate) async fn summary(usage: &Usage) -> Summary {
         let mut summary = Summary::of(&state, &usage.window(), now);
         add_servers(&mut summary, usage, &state, store);
         summary.security_warnings = skep_controllers::status_warnings(&state);
+        add_own_certificates(&mut summary, &state, now);
         summary.judge(&state, now);
         summary
     })

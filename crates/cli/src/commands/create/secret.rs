@@ -5,6 +5,10 @@ use std::fs;
 use anyhow::{Context as _, bail};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use clap::{Args, Subcommand};
+use rustls::{
+    pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject},
+    sign::CertifiedKey,
+};
 use serde_json::{Map, Value, json};
 use skep_api::DOCKER_CONFIG_JSON_SECRET;
 
@@ -122,16 +126,37 @@ impl TlsArgs {
             if !bytes.windows(PEM_BEGIN.len()).any(|window| window == PEM_BEGIN) {
                 bail!("{file} is not in PEM: it has no line that begins with -----BEGIN");
             }
-            Ok(STANDARD.encode(bytes))
+            Ok(bytes)
         };
+        let chain = pem(&self.cert)?;
+        let key = pem(&self.key)?;
+        if is_other_key(&chain, &key) {
+            bail!(
+                "--key {} is not the key of the first certificate in {}: put the host's certificate before those of its issuers",
+                self.key,
+                self.cert
+            );
+        }
         Ok(json!({
             "apiVersion": "v1",
             "kind": "Secret",
             "metadata": { "name": self.name },
             "type": "kubernetes.io/tls",
-            "data": { "tls.crt": pem(&self.cert)?, "tls.key": pem(&self.key)? },
+            "data": { "tls.crt": STANDARD.encode(chain), "tls.key": STANDARD.encode(key) },
         }))
     }
+}
+
+/// False too for a type of key that skep cannot read, which a pod may still use.
+fn is_other_key(chain: &[u8], key: &[u8]) -> bool {
+    let (Ok(leaf), Ok(key)) = (
+        CertificateDer::from_pem_slice(chain),
+        PrivateKeyDer::from_pem_slice(key),
+    ) else {
+        return false;
+    };
+    let pair = CertifiedKey::from_der(vec![leaf], key, &skep_http::crypto_provider());
+    matches!(pair, Err(rustls::Error::InconsistentKeys(_)))
 }
 
 impl RegistryArgs {

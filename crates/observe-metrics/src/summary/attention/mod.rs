@@ -45,6 +45,7 @@ impl Summary {
         state
             .list(None)
             .for_each(|certificate| findings.add_certificate(certificate, now));
+        findings.0.extend_from_slice(&self.own_certificates);
         state.list(None).for_each(|pod| findings.add_devices(pod));
         findings.add_workloads(state, now);
         findings.add_conditions(state);
