@@ -29,7 +29,7 @@ fn refusal(id: u64, lineage: &str) -> Status {
     let detail = ErrorDetail {
         reason: REMOVED.to_owned(),
         message: format!(
-            "server {id} was removed from the cluster: to be one of its servers again, empty its directory and let it join"
+            "server {id} was removed from the cluster: to be one of its servers again, move `server` and `member.json` out of its data directory, and let it join"
         ),
         ..ErrorDetail::default()
     };

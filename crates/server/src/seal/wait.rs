@@ -1,14 +1,8 @@
 //! Waits for the passphrase of the encryption key, with exponential backoff after wrong ones.
 
-use std::{convert::Infallible, future::Ready, marker::PhantomData, sync::Arc, task, time::Duration};
+use std::{convert::Infallible, future::ready, sync::Arc, time::Duration};
 
-use skep_grpc::{
-    cluster_server::ClusterServer,
-    members_server::MembersServer,
-    node_server::NodeServer,
-    seal_server::{Seal, SealServer},
-    trust_server::TrustServer,
-};
+use skep_grpc::seal_server::{Seal, SealServer};
 use skep_pki::{Keys, LockedKey, SealError};
 use skep_proto::{
     ReloadRequest, ReloadResponse, SealStatus, SealStatusRequest, UnlockRequest, UnlockResponse,
@@ -18,11 +12,10 @@ use tokio::{
     time::Instant,
 };
 use tokio_util::sync::CancellationToken;
-use tonic::{Request, Response, Status, server::NamedService, service::Routes};
+use tonic::{Request, Response, Status, body::Body, service::Routes};
 
 use crate::{
     ServerError,
-    grpc::{ClusterService, MembersService, NodeService, TrustService},
     listeners::{self, Local},
 };
 
@@ -44,11 +37,16 @@ pub(super) async fn for_passphrase(
         throttle: Arc::default(),
         unlocked: sender,
     };
-    let routes = Routes::new(SealServer::new(waiting))
-        .add_service(Closed::<ClusterServer<ClusterService>>::default())
-        .add_service(Closed::<NodeServer<NodeService>>::default())
-        .add_service(Closed::<MembersServer<MembersService>>::default())
-        .add_service(Closed::<TrustServer<TrustService>>::default());
+    let closed = tower::service_fn(|_| {
+        ready(Ok::<_, Infallible>(
+            Status::unavailable(WAITS).into_http::<Body>(),
+        ))
+    });
+    let routes = Routes::from(
+        Routes::new(SealServer::new(waiting))
+            .into_axum_router()
+            .fallback_service(closed),
+    );
     let mut keys = None;
     let until = async {
         tokio::select! {
@@ -135,39 +133,6 @@ impl Seal for UnlockService {
             }
             Err(error) => Err(Status::failed_precondition(error.to_string())),
         }
-    }
-}
-
-/// Replaces a service that is not available yet.
-struct Closed<S>(PhantomData<fn() -> S>);
-
-impl<S> Default for Closed<S> {
-    fn default() -> Self {
-        Self(PhantomData)
-    }
-}
-
-impl<S> Clone for Closed<S> {
-    fn clone(&self) -> Self {
-        Self::default()
-    }
-}
-
-impl<S: NamedService> NamedService for Closed<S> {
-    const NAME: &'static str = S::NAME;
-}
-
-impl<S, B> tower::Service<http::Request<B>> for Closed<S> {
-    type Response = http::Response<tonic::body::Body>;
-    type Error = Infallible;
-    type Future = Ready<Result<Self::Response, Infallible>>;
-
-    fn poll_ready(&mut self, _: &mut task::Context<'_>) -> task::Poll<Result<(), Infallible>> {
-        task::Poll::Ready(Ok(()))
-    }
-
-    fn call(&mut self, _: http::Request<B>) -> Self::Future {
-        std::future::ready(Ok(Status::unavailable(WAITS).into_http()))
     }
 }
 

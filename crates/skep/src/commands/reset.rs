@@ -86,7 +86,7 @@ pub(crate) async fn run(args: ResetArgs, ctx: &Context) -> anyhow::Result<ExitCo
         ));
     }
     if has_joined {
-        print_step("its cluster still lists this machine: `skep delete node NAME` from anywhere".to_owned());
+        print_step("if its cluster has other servers, it still lists this machine: run `skep delete node NAME` there".to_owned());
     }
     print_step("skep is off this machine".to_owned());
     Ok(ExitCode::SUCCESS)

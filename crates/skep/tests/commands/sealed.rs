@@ -287,6 +287,8 @@ fn a_locked_server_waits_for_its_passphrase_and_its_disk_reveals_nothing() {
     // The server waits for its passphrase and offers nothing else.
     server.start();
     server.wait_for("waits for its passphrase");
+    let status = server.skep(&["--server", &socket, "status", "--request-timeout", "2s"], "");
+    assert!(status.err.contains("skep server unlock"), "{status:?}");
     let refused = server.skep(
         &["--server", &socket, "get", "secrets", "--request-timeout", "2s"],
         "",

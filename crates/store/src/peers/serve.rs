@@ -125,7 +125,7 @@ impl Inner {
         match self.identity.origin() {
             Some(ours) if *ours == theirs => Ok(()),
             Some(ours) if ours.cluster_id == theirs.cluster_id => Err(format!(
-                "the cluster was recovered without one of us: empty the directory of the server that was left behind, {} or {from}, and join again",
+                "the cluster was recovered without one of us: on the server that was left behind, {} or {from}, move `server` and `member.json` out of the data directory, and join again",
                 self.config.member.id
             )),
             Some(ours) => Err(format!(

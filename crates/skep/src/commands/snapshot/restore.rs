@@ -119,7 +119,8 @@ fn restore_summary(kept: &SnapshotSummary, beside: Option<&ForkReason>, data_dir
             let old = match &list(&kept.servers)[..] {
                 "" => String::new(),
                 servers => format!(
-                    "\nIts servers of before ({servers}) must not run again: empty their data directories, and let them join."
+                    "\nIts former servers ({servers}) must not run with their old state. On each other machine of these, \
+                     move `server` and `member.json` out of the data directory, and let it join. Keep `agent`, which has the volumes."
                 ),
             };
             format!(
