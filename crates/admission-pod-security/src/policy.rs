@@ -1,10 +1,8 @@
 //! [`Policy`]: the standards of a namespace, from its labels and the cluster's configuration.
 
-use std::collections::BTreeMap;
-
 use skep_api::{
     Namespace, ObjectKey, PodSecurityConfiguration, PodSecurityConfigurationSpec, SecurityLevel,
-    SecurityVersion,
+    SecurityVersion, StringMap,
 };
 use skep_state::State;
 
@@ -73,7 +71,7 @@ impl Policy {
     }
 
     /// An unknown level, stored before labels were validated, fails closed for `enforce` only.
-    fn with_labels(mut self, labels: &BTreeMap<String, String>) -> Self {
+    fn with_labels(mut self, labels: &StringMap) -> Self {
         for (name, value) in labels {
             match name.strip_prefix(PREFIX) {
                 Some("enforce") => self.enforce.level = value.parse().unwrap_or(SecurityLevel::Restricted),

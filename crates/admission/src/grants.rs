@@ -1,10 +1,10 @@
 //! The annotations of a Namespace that grant privileges to its objects. Each is a list with commas; `*` stands for all.
 
-use std::{collections::BTreeMap, ops::RangeInclusive};
+use std::ops::RangeInclusive;
 
 use skep_api::{
     AcmeRfc2136, AddressRange, ApplicationSource, FieldError, Namespace, Object, ObjectKey, Reason, Service,
-    names,
+    StringMap, names,
 };
 use skep_state::State;
 
@@ -38,7 +38,7 @@ pub enum Setting {
 
 /// The grants of a namespace.
 #[derive(Clone, Copy, Debug)]
-pub struct Grants<'a>(Option<&'a BTreeMap<String, String>>);
+pub struct Grants<'a>(Option<&'a StringMap>);
 
 impl Setting {
     const EACH: [Self; 10] = [

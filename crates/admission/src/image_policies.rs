@@ -1,8 +1,6 @@
 //! The image policies that apply to a pod.
 
-use std::collections::BTreeMap;
-
-use skep_api::{ImagePolicy, Namespace, ObjectKey, Pod};
+use skep_api::{ImagePolicy, Namespace, ObjectKey, Pod, StringMap};
 use skep_state::State;
 
 /// An enforced policy that applies to one of the pod's images.
@@ -43,5 +41,5 @@ pub fn selected_pods<'a>(state: &'a State, policy: &ImagePolicy) -> Vec<&'a Pod>
 fn selects(state: &State, policy: &ImagePolicy, namespace: &str) -> bool {
     let namespace = state.get::<Namespace>(&ObjectKey::cluster(namespace));
     let selector = &policy.spec.namespace_selector;
-    selector.matches(namespace.map_or(&BTreeMap::new(), |namespace| &namespace.metadata.labels))
+    selector.matches(namespace.map_or(&StringMap::new(), |namespace| &namespace.metadata.labels))
 }

@@ -152,13 +152,13 @@ impl fmt::Display for LabelSelectorRequirement {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
 
     use expect_test::{Expect, expect};
 
     use super::*;
+    use crate::StringMap;
 
-    fn labels(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
+    fn labels(pairs: &[(&str, &str)]) -> StringMap {
         pairs
             .iter()
             .map(|(key, value)| ((*key).to_owned(), (*value).to_owned()))

@@ -9,6 +9,7 @@ mod author;
 pub mod autoscaler_v1;
 pub mod autoscaling;
 mod cidr;
+pub mod compact_map;
 pub mod convert;
 pub mod csi;
 pub mod custom;
@@ -66,6 +67,7 @@ pub mod yaml;
 
 pub use author::Author;
 pub use cidr::{Cidr, ParseCidrError};
+pub use compact_map::{CompactMap, StringMap};
 pub use custom::CustomObject;
 pub use field_error::{FieldError, Reason};
 pub use field_selector::{FieldSelector, ParseFieldSelectorError};

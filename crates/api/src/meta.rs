@@ -1,10 +1,8 @@
 //! Metadata of every object.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
 
-use crate::{Kind, ObjectKey, Time, is_default, merge::managed::ManagedFieldsEntry};
+use crate::{Kind, ObjectKey, StringMap, Time, is_default, merge::managed::ManagedFieldsEntry};
 
 /// Metadata of every object.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,10 +38,10 @@ pub struct ObjectMeta {
     pub deletion_grace_period_seconds: Option<i64>,
     /// Key-value pairs that selectors match.
     #[serde(skip_serializing_if = "is_default")]
-    pub labels: BTreeMap<String, String>,
+    pub labels: StringMap,
     /// Key-value pairs for tools and people; selectors ignore them.
     #[serde(skip_serializing_if = "is_default")]
-    pub annotations: BTreeMap<String, String>,
+    pub annotations: StringMap,
     /// Owners of this object: it is garbage-collected once all of them are gone.
     #[serde(skip_serializing_if = "is_default")]
     #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "uid")))]

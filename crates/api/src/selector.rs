@@ -1,10 +1,8 @@
 //! Label selectors.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
 
-use crate::is_default;
+use crate::{StringMap, is_default};
 
 /// Selects objects by their labels; all parts must hold. An empty selector selects everything.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -14,7 +12,7 @@ use crate::is_default;
 pub struct LabelSelector {
     /// Labels that must have exactly these values.
     #[serde(skip_serializing_if = "is_default")]
-    pub match_labels: BTreeMap<String, String>,
+    pub match_labels: StringMap,
     /// Further requirements; all must hold.
     #[serde(skip_serializing_if = "is_default")]
     pub match_expressions: Vec<LabelSelectorRequirement>,
@@ -51,7 +49,7 @@ pub enum LabelSelectorOperator {
 
 impl LabelSelector {
     /// True where the labels satisfy every part.
-    pub fn matches(&self, labels: &BTreeMap<String, String>) -> bool {
+    pub fn matches(&self, labels: &StringMap) -> bool {
         self.match_labels
             .iter()
             .all(|(key, value)| labels.get(key) == Some(value))
@@ -69,7 +67,7 @@ impl LabelSelector {
 
 impl LabelSelectorRequirement {
     /// True where the labels satisfy this requirement.
-    pub fn matches(&self, labels: &BTreeMap<String, String>) -> bool {
+    pub fn matches(&self, labels: &StringMap) -> bool {
         let value = labels.get(&self.key);
         let listed = value.is_some_and(|value| self.values.contains(value));
         match self.operator {

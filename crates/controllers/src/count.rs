@@ -1,8 +1,8 @@
 //! Counts a replica set's pods, from the state's incremental counts where they suffice.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::time::Duration;
 
-use skep_api::{ReplicaSet, Time, format::KUBERNETES_1_36_SINCE};
+use skep_api::{ReplicaSet, StringMap, Time, format::KUBERNETES_1_36_SINCE};
 use skep_state::State;
 
 /// The longest debounce.
@@ -32,7 +32,7 @@ pub(crate) fn at_a_glance(
     set: &ReplicaSet,
     min_ready_seconds: i32,
     now: Time,
-    counted: impl Fn(&BTreeMap<String, String>) -> bool,
+    counted: impl Fn(&StringMap) -> bool,
 ) -> Option<Count> {
     let min_ready = Duration::from_secs(u64::try_from(min_ready_seconds).unwrap_or(0));
     let template = &set.spec.template.metadata.labels;
@@ -108,7 +108,7 @@ mod tests {
             pod("other").owned_by(&set).node("a").ready().build(),
         ];
         let state = state(&set, pods);
-        let selected = |labels: &BTreeMap<String, String>| set.spec.selector.matches(labels);
+        let selected = |labels: &StringMap| set.spec.selector.matches(labels);
         let count = at_a_glance(&state, &set, 0, at(60), selected).unwrap();
         assert_eq!(
             (count.active, count.labelled, count.ready, count.available),

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use skep_api::{
     Condition, ConditionStatus, Kind, Node, NodeCondition, NodeConditionType, NodePool, NodePoolStatus,
-    ObjectKey, Resource, Taint, well_known,
+    ObjectKey, Resource, StringMap, Taint, well_known,
 };
 use skep_state::{Change, State, StateEvent};
 
@@ -149,7 +149,7 @@ pub(crate) fn is_ready(node: &Node) -> bool {
 #[derive(Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 struct Inherited {
-    labels: BTreeMap<String, String>,
+    labels: StringMap,
     /// Key, value and effect.
     taints: Vec<Taint>,
 }

@@ -4,7 +4,7 @@ use std::{cmp::Reverse, collections::BTreeMap};
 
 use skep_api::{
     Condition, Kind, LabelSelector, ObjectKey, ObjectMeta, OwnerReference, Pod, PodPhase, ReplicaSet,
-    ReplicaSetStatus, Resource, Time,
+    ReplicaSetStatus, Resource, StringMap, Time,
 };
 use skep_state::{PodCounts, State, StateEvent};
 
@@ -74,7 +74,7 @@ impl Controller for ReplicaSetController {
             return result;
         };
         let resizes = !set.metadata.is_deleting() && !waits_for_adoption(ctx.state, set);
-        let selected = |labels: &BTreeMap<String, String>| set.spec.selector.matches(labels);
+        let selected = |labels: &StringMap| set.spec.selector.matches(labels);
         let glance = at_a_glance(ctx.state, set, set.spec.min_ready_seconds, ctx.now, selected);
         let mut failure = None;
         let count = match glance.filter(|count| !resizes || count.active <= set.spec.replicas) {

@@ -1,11 +1,9 @@
 //! Controller revisions: the templates that a stateful set or daemon set has had, numbered.
 
-use std::collections::BTreeMap;
-
 pub(crate) use skep_admission::well_known::REVISION_HASH;
 use skep_api::{
     ControllerRevision, ControllerRevisionData, ControllerRevisionSpec, Kind, ObjectKey, ObjectMeta,
-    OwnerReference, Pod, PodTemplateSpec, Resource,
+    OwnerReference, Pod, PodTemplateSpec, Resource, StringMap,
     hash::{fnv, word},
 };
 use skep_state::{Change, DeleteOptions, State};
@@ -172,7 +170,7 @@ fn new(name: String, kind: Kind, owner: &ObjectMeta, template: &PodTemplateSpec)
 }
 
 /// Copies the set's annotations, such as `kubernetes.io/change-cause`.
-fn copy_annotations(from: &BTreeMap<String, String>, to: &mut BTreeMap<String, String>) {
+fn copy_annotations(from: &StringMap, to: &mut StringMap) {
     let own = from.iter().filter(|(key, _)| is_inherited(key));
     to.extend(own.map(|(key, value)| (key.clone(), value.clone())));
 }

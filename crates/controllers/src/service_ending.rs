@@ -1,9 +1,7 @@
 //! Notes in the status of a stack's workload that its containers have ended for good, so that its health can be judged without its pods.
 
-use std::collections::BTreeMap;
-
 use skep_api::{
-    Condition, Kind, Object, ObjectKey, Pod,
+    Condition, Kind, Object, ObjectKey, Pod, StringMap,
     stack::{ContainerOptions, ENDED, Ending, Restart, SERVICE},
 };
 use skep_state::{Change, State, StateEvent};
@@ -80,7 +78,7 @@ fn ending(state: &State, workload: &Object) -> Option<Ending> {
         return None;
     }
     let meta = workload.meta();
-    let labels = BTreeMap::from([(SERVICE.to_owned(), meta.name.clone())]);
+    let labels = StringMap::from([(SERVICE.to_owned(), meta.name.clone())]);
     let pods: Vec<&Pod> = state
         .pods_labelled(&meta.namespace, &labels)
         .filter(|pod| is_active(pod))

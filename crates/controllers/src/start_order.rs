@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use skep_api::{
-    Condition, Job, Kind, ObjectKey, Pod, PodPhase, Resource,
+    Condition, Job, Kind, ObjectKey, Pod, PodPhase, Resource, StringMap,
     stack::{SERVICE, StartCondition, is_held_back},
 };
 use skep_state::{Change, State, StateEvent};
@@ -81,7 +81,7 @@ fn is_open(state: &State, namespace: &str, gate: &str) -> bool {
     }) {
         return true;
     }
-    let labels = BTreeMap::from([(SERVICE.to_owned(), service.to_owned())]);
+    let labels = StringMap::from([(SERVICE.to_owned(), service.to_owned())]);
     let mut pods = state
         .pods_labelled(namespace, &labels)
         .filter(|pod| !pod.metadata.is_deleting());

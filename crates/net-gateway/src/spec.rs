@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::Value;
-use skep_api::{CustomObject, LabelSelector, ObjectKey};
+use skep_api::{CustomObject, LabelSelector, ObjectKey, StringMap};
 
 use crate::GatewayKind;
 
@@ -82,8 +82,8 @@ pub struct Address {
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Infrastructure {
-    pub labels: BTreeMap<String, String>,
-    pub annotations: BTreeMap<String, String>,
+    pub labels: StringMap,
+    pub annotations: StringMap,
     pub parameters_ref: Option<Reference>,
 }
 

@@ -2,8 +2,6 @@
 //!
 //! A Secret's annotations lose their values too: tools put the applied manifest or their command line there.
 
-use std::collections::BTreeMap;
-
 use skep_api::{Object, Secret};
 
 /// Stands for a value of a Secret. It is not base64, so that applying a past Secret fails instead of overwriting the values.
@@ -33,15 +31,21 @@ pub(crate) fn previous_document(object: &Object, next: &Object) -> String {
 
 fn redacted(secret: &Secret, next: &Secret) -> Object {
     let mut secret = secret.clone();
-    hide(&mut secret.data, &next.data);
-    hide(&mut secret.string_data, &next.string_data);
-    hide(&mut secret.metadata.annotations, &next.metadata.annotations);
+    secret.data = hidden(secret.data, |key| next.data.get(key));
+    secret.string_data = hidden(secret.string_data, |key| next.string_data.get(key));
+    secret.metadata.annotations = hidden(secret.metadata.annotations, |key| {
+        next.metadata.annotations.get(key)
+    });
     secret.into()
 }
 
-fn hide(values: &mut BTreeMap<String, String>, next: &BTreeMap<String, String>) {
-    for (key, value) in values {
-        let replaced = next.get(key).is_some_and(|next| next != value);
-        *value = if replaced { REPLACED } else { NOT_KEPT }.to_owned();
-    }
+fn hidden<'a, M>(values: M, next: impl Fn(&str) -> Option<&'a String>) -> M
+where
+    M: IntoIterator<Item = (String, String)> + FromIterator<(String, String)>,
+{
+    let hide = |(key, value): (String, String)| {
+        let replaced = next(&key).is_some_and(|next| *next != value);
+        (key, if replaced { REPLACED } else { NOT_KEPT }.to_owned())
+    };
+    values.into_iter().map(hide).collect()
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use skep_api::LabelSelector;
+use skep_api::{LabelSelector, StringMap};
 
 use crate::slab::Slab;
 
@@ -10,7 +10,7 @@ use crate::slab::Slab;
 #[derive(Clone, Debug)]
 pub(crate) struct LabelSet {
     pub(crate) namespace: String,
-    pub(crate) labels: BTreeMap<String, String>,
+    pub(crate) labels: StringMap,
     /// True for terminating pods.
     pub(crate) deleting: bool,
     /// The terms that select it, ascending.
@@ -24,19 +24,14 @@ pub(crate) struct LabelSet {
 pub(crate) struct LabelSets {
     pub(crate) rows: Slab<LabelSet>,
     /// For lookups only: iteration order would not be deterministic.
-    by_identity: HashMap<(String, BTreeMap<String, String>, bool), usize>,
+    by_identity: HashMap<(String, StringMap, bool), usize>,
     /// By label; ascending.
     by_label: BTreeMap<(String, String), Vec<usize>>,
 }
 
 impl LabelSets {
     /// Interns a label set; returns its number, and whether it is new.
-    pub(crate) fn hold(
-        &mut self,
-        namespace: &str,
-        labels: &BTreeMap<String, String>,
-        deleting: bool,
-    ) -> (usize, bool) {
+    pub(crate) fn hold(&mut self, namespace: &str, labels: &StringMap, deleting: bool) -> (usize, bool) {
         let identity = (namespace.to_owned(), labels.clone(), deleting);
         if let Some(index) = self.by_identity.get(&identity) {
             self.rows[*index].templates += 1;

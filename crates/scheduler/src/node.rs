@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use skep_api::{ConditionStatus, Node, NodeConditionType, Taint, TaintEffect};
+use skep_api::{ConditionStatus, Node, NodeConditionType, StringMap, Taint, TaintEffect};
 
 use crate::{
     bits::Bits,
@@ -21,7 +21,7 @@ pub(crate) struct NodeRow {
     pub(crate) exists: bool,
     pub(crate) ready: ConditionStatus,
     pub(crate) cordoned: bool,
-    pub(crate) labels: BTreeMap<String, String>,
+    pub(crate) labels: StringMap,
     /// Taints with the effect `NoSchedule` or `NoExecute`.
     pub(crate) taints: Vec<Taint>,
     /// Taints with the effect `PreferNoSchedule`.
@@ -260,7 +260,7 @@ impl NodeRow {
             exists: false,
             ready: ConditionStatus::Unknown,
             cordoned: false,
-            labels: BTreeMap::new(),
+            labels: StringMap::new(),
             taints: Vec::new(),
             soft_taints: Vec::new(),
             images: Vec::new(),

@@ -1,11 +1,11 @@
 //! Node eligibility by labels, taints and condition: computed once for each node and set of demands, and again when the
 //! node changes.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 
 use skep_api::{
     ConditionStatus, NodeSelector, NodeSelectorOperator as Operator, NodeSelectorRequirement,
-    NodeSelectorTerm, PreferredSchedulingTerm, Taint, Toleration,
+    NodeSelectorTerm, PreferredSchedulingTerm, StringMap, Taint, Toleration,
 };
 
 use crate::{
@@ -22,7 +22,7 @@ const WORDS_MAX: usize = 160;
 /// A pod's demands on nodes.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Demands {
-    pub(crate) node_selector: BTreeMap<String, String>,
+    pub(crate) node_selector: StringMap,
     pub(crate) required: Option<NodeSelector>,
     pub(crate) preferred: Vec<PreferredSchedulingTerm>,
     pub(crate) tolerations: Vec<Toleration>,
@@ -79,7 +79,7 @@ impl Demands {
 
     fn labels<'a>(&'a self, node: &NodeRow) -> Option<Obstacle<'a>> {
         let mut missing = self.node_selector.iter();
-        if let Some((key, value)) = missing.find(|(key, value)| node.labels.get(*key) != Some(*value)) {
+        if let Some((key, value)) = missing.find(|(key, value)| node.labels.get(key) != Some(*value)) {
             return Some(Obstacle::Label(key, value));
         }
         let selected = self

@@ -2,7 +2,7 @@
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
-use skep_api::{Node, Pod, Resource};
+use skep_api::{Node, Pod, Resource, StringMap};
 
 use crate::{
     batch::Batch,
@@ -64,7 +64,7 @@ impl Scheduler {
     }
 
     /// Sets a namespace's labels, which `namespaceSelector` uses.
-    pub fn namespace(&mut self, name: &str, labels: &BTreeMap<String, String>) {
+    pub fn namespace(&mut self, name: &str, labels: &StringMap) {
         self.tables.namespace(name, Some(labels.clone()));
     }
 

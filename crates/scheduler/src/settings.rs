@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use skep_api::LabelSelector;
+use skep_api::{LabelSelector, StringMap};
 
 /// Scoring strategy for feasible nodes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -36,7 +36,7 @@ impl Default for SchedulerSettings {
 }
 
 impl SchedulerSettings {
-    pub(crate) fn of(&self, labels: &BTreeMap<String, String>) -> Scoring {
+    pub(crate) fn of(&self, labels: &StringMap) -> Scoring {
         let pool = labels.get(&self.pool_label).and_then(|pool| self.pools.get(pool));
         pool.copied().unwrap_or(self.scoring)
     }

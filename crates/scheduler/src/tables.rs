@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use skep_api::{Node, Pod};
+use skep_api::{Node, Pod, StringMap};
 
 use crate::{
     budget::Budgets,
@@ -347,7 +347,7 @@ impl Tables {
     }
 
     /// Sets a namespace's labels; `None` if it was removed.
-    pub(crate) fn namespace(&mut self, name: &str, labels: Option<BTreeMap<String, String>>) {
+    pub(crate) fn namespace(&mut self, name: &str, labels: Option<StringMap>) {
         let by_label =
             |term: &crate::term::Term| term.parts.iter().any(|part| part.namespace_selector.is_some());
         let terms: Vec<usize> = self

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use skep_api::LabelSelector;
+use skep_api::{LabelSelector, StringMap};
 
 use crate::{
     bits::Bits,
@@ -15,7 +15,7 @@ use crate::{
 };
 
 /// The labels of each namespace.
-pub(crate) type Namespaces = BTreeMap<String, BTreeMap<String, String>>;
+pub(crate) type Namespaces = BTreeMap<String, StringMap>;
 
 /// Selects pods by namespace and labels.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -117,13 +117,13 @@ impl Part {
         words
     }
 
-    fn selects_namespace(&self, labels: &BTreeMap<String, String>) -> bool {
+    fn selects_namespace(&self, labels: &StringMap) -> bool {
         let selector = self.namespace_selector.as_ref();
         selector.is_some_and(|selector| selector.matches(labels))
     }
 
     fn reaches(&self, namespace: &str, namespaces: &Namespaces) -> bool {
-        let no_labels = BTreeMap::new();
+        let no_labels = StringMap::new();
         self.namespaces
             .binary_search_by(|name| name.as_str().cmp(namespace))
             .is_ok()

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use skep_api::StringMap;
+
 use crate::slab::Slab;
 
 /// The domain of a node without the label.
@@ -37,7 +39,7 @@ impl Topologies {
     pub(crate) fn hold<'a>(
         &mut self,
         key: &str,
-        nodes: impl Iterator<Item = (usize, &'a BTreeMap<String, String>)>,
+        nodes: impl Iterator<Item = (usize, &'a StringMap)>,
     ) -> usize {
         if let Some(index) = self.by_key.get(key) {
             self.rows[*index].terms += 1;
@@ -70,7 +72,7 @@ impl Topologies {
     }
 
     /// Updates a node's labels; `None` if it was removed.
-    pub(crate) fn node(&mut self, node: usize, labels: Option<&BTreeMap<String, String>>) {
+    pub(crate) fn node(&mut self, node: usize, labels: Option<&StringMap>) {
         for (_, topology) in self.rows.iter_mut() {
             let value = labels.and_then(|labels| labels.get(&topology.key));
             topology.set(node, value);

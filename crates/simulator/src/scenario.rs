@@ -1,10 +1,10 @@
 //! The scenario: nodes, workloads and steps.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::time::Duration;
 
 use serde::Deserialize;
 use serde_json::Value;
-use skep_api::{Object, PoolScoring, Quantity, Taint, yaml};
+use skep_api::{Object, PoolScoring, ResourceList, StringMap, Taint, yaml};
 use skep_controllers::{Rebalancing, Scoring, Settings};
 
 use crate::{
@@ -90,9 +90,9 @@ pub struct NodeGroup {
     /// The zones over which they are spread in turn.
     pub zones: Vec<String>,
     /// Resources of each node: cpu, memory, pods (default: 110) and any others.
-    pub resources: BTreeMap<String, Quantity>,
+    pub resources: ResourceList,
     /// Labels of each node.
-    pub labels: BTreeMap<String, String>,
+    pub labels: StringMap,
     /// Taints of each node.
     pub taints: Vec<Taint>,
 }
@@ -130,7 +130,7 @@ pub struct Nodes {
     /// By name.
     pub names: Vec<String>,
     /// By labels, all of which must match.
-    pub labels: BTreeMap<String, String>,
+    pub labels: StringMap,
     /// This many of them, chosen at random; all by default.
     pub any: Option<usize>,
 }

@@ -96,8 +96,8 @@ impl Copies {
 }
 
 impl State {
-    /// Lets a pod share its volumes and tolerations with the pod next to it by name. Admission gives nearly all pods the same, and
-    /// each has a spec of its own once it is bound or has been read from disk.
+    /// Lets a pod share its labels, annotations, volumes and tolerations with the pod next to it by name. Replicas have the same, and
+    /// each has a copy of its own once it is bound or has been read from disk.
     pub(crate) fn share_lists(&self, object: &mut Object) {
         if let Object::Pod(pod) = object
             && let Some(spec) = pod.spec.get_mut()
@@ -107,6 +107,8 @@ impl State {
                 .and_then(|pods| pods.neighbour(&pod.metadata.key()))
             && let Object::Pod(other) = &**other
         {
+            pod.metadata.labels.share_with(&other.metadata.labels);
+            pod.metadata.annotations.share_with(&other.metadata.annotations);
             spec.volumes.share_with(&other.spec.volumes);
             spec.tolerations.share_with(&other.spec.tolerations);
         }

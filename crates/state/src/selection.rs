@@ -4,10 +4,10 @@
 //! An owner is indexed under one label that its selector requires, an unmanaged object under each of its labels. Labels are
 //! hashed, so candidates have to be compared with the selector.
 
-use std::{borrow::Cow, collections::BTreeMap, sync::Arc};
+use std::{borrow::Cow, sync::Arc};
 
 use imbl::OrdSet;
-use skep_api::{Kind, LabelSelector, Object, ObjectKey, ObjectMeta};
+use skep_api::{Kind, LabelSelector, Object, ObjectKey, ObjectMeta, StringMap};
 
 /// Labels are stored as hashes, so an entry is a few words.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -29,7 +29,7 @@ impl Selection {
         &'a self,
         kind: Kind,
         namespace: &'a str,
-        labels: &'a BTreeMap<String, String>,
+        labels: &'a StringMap,
     ) -> impl Iterator<Item = &'a ObjectKey> + use<'a> {
         let labels = labels.iter().map(|(key, value)| (key.as_str(), value.as_str()));
         let numbers = labels.chain([ANY]).map(move |label| number(namespace, label));
@@ -53,7 +53,7 @@ impl Selection {
     pub(crate) fn pods<'a>(
         &'a self,
         namespace: &str,
-        labels: &BTreeMap<String, String>,
+        labels: &StringMap,
     ) -> impl Iterator<Item = &'a ObjectKey> + use<'a> {
         let numbers = labels.iter().map(|(key, value)| number(namespace, (key, value)));
         let rarest = rarest(&self.pods, Kind::Pod, numbers.collect());
@@ -85,7 +85,7 @@ impl Selection {
     }
 }
 
-type Labels = BTreeMap<String, String>;
+type Labels = StringMap;
 
 /// The label selector of a workload or Service.
 pub(crate) fn selector_of(owner: &Object) -> Option<Cow<'_, LabelSelector>> {
@@ -109,12 +109,12 @@ fn managed(kind: Kind) -> bool {
     matches!(kind, Kind::Pod | Kind::ReplicaSet | Kind::ControllerRevision)
 }
 
-fn unmanaged_labels(object: &Object) -> Option<&BTreeMap<String, String>> {
+fn unmanaged_labels(object: &Object) -> Option<&StringMap> {
     let ObjectMeta { labels, .. } = object.meta();
     is_unmanaged(object).then_some(labels)
 }
 
-fn pod_labels(object: &Object) -> Option<&BTreeMap<String, String>> {
+fn pod_labels(object: &Object) -> Option<&StringMap> {
     match object {
         Object::Pod(pod) => Some(&pod.metadata.labels),
         _ => None,

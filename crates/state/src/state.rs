@@ -1,10 +1,10 @@
 //! [`State`], the cluster state, and its read methods.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
 use serde_json::Value;
 use skep_api::{
-    FieldError, Kind, LabelSelector, Object, ObjectKey, Pod, Resource,
+    FieldError, Kind, LabelSelector, Object, ObjectKey, Pod, Resource, StringMap,
     admit::{self, Decoded, Validation},
     custom::Catalog,
     default,
@@ -181,7 +181,7 @@ impl State {
         &'a self,
         kind: Kind,
         namespace: &'a str,
-        labels: &'a BTreeMap<String, String>,
+        labels: &'a StringMap,
     ) -> impl Iterator<Item = &'a Arc<Object>> + use<'a> {
         let keys = self.indexes.selection.selecting(kind, namespace, labels);
         keys.filter(move |key| key.namespace == namespace)
@@ -195,13 +195,13 @@ impl State {
     pub fn pods_labelled<'a>(
         &'a self,
         namespace: &'a str,
-        labels: &'a BTreeMap<String, String>,
+        labels: &'a StringMap,
     ) -> impl Iterator<Item = &'a Pod> + use<'a> {
         let keys = self.indexes.selection.pods(namespace, labels);
         keys.filter(move |key| key.namespace == namespace)
             .filter_map(|key| self.get::<Pod>(key))
             .filter(move |pod| {
-                let has = |(name, value)| pod.metadata.labels.get(name) == Some(value);
+                let has = |(name, value): (&String, _)| pod.metadata.labels.get(name) == Some(value);
                 labels.iter().all(has)
             })
     }

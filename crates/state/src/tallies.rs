@@ -1,13 +1,12 @@
 //! Pod counts by owner, kept incrementally, so that reading them does not depend on the number of pods.
 
 use std::{
-    collections::BTreeMap,
     ops::{AddAssign, SubAssign},
     sync::Arc,
 };
 
 use imbl::OrdMap;
-use skep_api::{Kind, Object, Pod, Time, well_known};
+use skep_api::{Kind, Object, Pod, StringMap, Time, well_known};
 
 /// Counts by the owner's uid. Derived from the pods.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -17,7 +16,7 @@ pub(crate) struct Tallies(OrdMap<Arc<str>, Vec<PodGroup>>);
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PodGroup {
     /// Their labels.
-    pub labels: Arc<BTreeMap<String, String>>,
+    pub labels: StringMap,
     /// The number of pods by state.
     pub counts: PodCounts,
     /// The latest time at which one of the ready pods became ready.
@@ -43,7 +42,7 @@ pub struct PodCounts {
 #[derive(PartialEq)]
 struct Share<'a> {
     owner: &'a str,
-    labels: &'a BTreeMap<String, String>,
+    labels: &'a StringMap,
     counts: PodCounts,
     ready_at: Option<Time>,
 }
@@ -76,13 +75,13 @@ impl Tallies {
             return;
         };
         let ready_by = share.ready_at.unwrap_or_default();
-        match groups.iter_mut().find(|group| *group.labels == *share.labels) {
+        match groups.iter_mut().find(|group| group.labels == *share.labels) {
             Some(group) => {
                 group.counts += share.counts;
                 group.ready_by = group.ready_by.max(ready_by);
             }
             None => groups.push(PodGroup {
-                labels: Arc::new(share.labels.clone()),
+                labels: share.labels.clone(),
                 counts: share.counts,
                 ready_by,
             }),
@@ -93,7 +92,7 @@ impl Tallies {
         let Some(groups) = self.0.get_mut(share.owner) else {
             return;
         };
-        if let Some(group) = groups.iter_mut().find(|group| *group.labels == *share.labels) {
+        if let Some(group) = groups.iter_mut().find(|group| group.labels == *share.labels) {
             group.counts -= share.counts;
         }
         groups.retain(|group| group.counts.all > 0);

@@ -1,11 +1,9 @@
 //! Builders of replica sets and deployments.
 
-use std::collections::BTreeMap;
-
 use skep_api::{
     Deployment, DeploymentSpec, DeploymentStatus, DeploymentStrategy, DeploymentStrategyType, IntOrString,
     LabelSelector, ObjectMeta, PodTemplateSpec, ReplicaSet, ReplicaSetSpec, ReplicaSetStatus,
-    RollingUpdateDeployment,
+    RollingUpdateDeployment, StringMap,
 };
 
 use crate::{
@@ -59,8 +57,8 @@ pub fn deployment(name: &str, replicas: i32) -> DeploymentBuilder {
     })
 }
 
-fn labels(name: &str) -> BTreeMap<String, String> {
-    BTreeMap::from([("app".to_owned(), name.to_owned())])
+fn labels(name: &str) -> StringMap {
+    StringMap::from([("app".to_owned(), name.to_owned())])
 }
 
 pub(crate) fn selector(name: &str) -> LabelSelector {

@@ -154,7 +154,7 @@ fn is_open(spec: &PodSpec) -> bool {
     let terms = required.iter().flat_map(|required| &required.node_selector_terms);
     let mut chosen = terms.flat_map(|term| term.match_expressions.iter().chain(&term.match_fields));
     spec.node_name.is_empty()
-        && !CHOICES.iter().any(|key| spec.node_selector.contains_key(*key))
+        && !CHOICES.iter().any(|key| spec.node_selector.contains_key(key))
         && !chosen.any(|one| CHOICES.contains(&one.key.as_str()) || one.key == "metadata.name")
 }
 

@@ -7,13 +7,13 @@ mod isolation;
 mod signal;
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeSet,
     net::{IpAddr, SocketAddr},
     path::{Path, PathBuf},
     time::Duration,
 };
 
-use skep_api::{ResourceList, Taint};
+use skep_api::{ResourceList, StringMap, Taint};
 use skep_net_dns::DomainServers;
 use skep_pki::Wire;
 use skep_sys::file::{Durability, Mode, replace};
@@ -45,7 +45,7 @@ pub struct AgentConfig {
     /// Accepts this engine although the node's pods ran on another one before. The agent's message names the value.
     pub accept_engine: Option<String>,
     /// Labels that the node registers with, besides the well-known ones.
-    pub labels: BTreeMap<String, String>,
+    pub labels: StringMap,
     /// Taints that the node registers with.
     pub taints: Vec<Taint>,
     /// The address at which other nodes reach this one.
@@ -127,7 +127,7 @@ impl Default for AgentConfig {
             server: ServerAddress::Unix(PathBuf::from("/run/skep/skep.sock")),
             docker_host: None,
             accept_engine: None,
-            labels: BTreeMap::new(),
+            labels: StringMap::new(),
             taints: Vec::new(),
             node_ip: NodeIp::default(),
             pod_network: PodNetwork::default(),

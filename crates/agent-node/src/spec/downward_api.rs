@@ -1,8 +1,6 @@
 //! Fields of a pod and resources of its containers as text, for variables and files.
 
-use std::collections::BTreeMap;
-
-use skep_api::{Container, Pod, Quantity, ResourceFieldSelector};
+use skep_api::{Container, Pod, Quantity, ResourceFieldSelector, StringMap};
 
 use super::Facts;
 
@@ -100,7 +98,7 @@ fn divide(amount: Quantity, divisor: Quantity) -> i128 {
 }
 
 /// `key="value"` lines in the order of the keys.
-fn lines(map: &BTreeMap<String, String>) -> String {
+fn lines(map: &StringMap) -> String {
     let lines: Vec<String> = map
         .iter()
         .map(|(key, value)| format!("{key}={value:?}"))

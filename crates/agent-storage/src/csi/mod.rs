@@ -19,7 +19,7 @@ use std::{
 
 use skep_agent_node::{Link, NodeHealth};
 use skep_agent_runtime::blocking::blocking;
-use skep_api::{Node, NodeCsiDriver};
+use skep_api::{Node, NodeCsiDriver, StringMap};
 use skep_sys::Locked;
 use skep_volume_csi::Socket;
 use tokio::sync::{SetOnce, watch};
@@ -57,7 +57,7 @@ struct State {
     staged: BTreeSet<PathBuf>,
     /// The node's `volumesInUse`, as a server has them.
     acknowledged: Vec<String>,
-    labels: BTreeMap<String, String>,
+    labels: StringMap,
 }
 
 /// A pod's uid, and the name of one of its volumes.

@@ -1,9 +1,7 @@
 //! Defaults of jobs and cron jobs.
 
-use std::collections::BTreeMap;
-
 use super::workload;
-use crate::{CronJob, Job, JobSpec, LabelSelector, path::Path, well_known};
+use crate::{CronJob, Job, JobSpec, LabelSelector, StringMap, path::Path, well_known};
 
 /// Failures after which a job fails.
 const BACKOFF_LIMIT: i32 = 6;
@@ -42,7 +40,7 @@ fn spec(spec: &mut JobSpec, path: &Path<'_>, warnings: &mut Vec<String>) {
 
 /// Removes the selector and labels that a Kubernetes server gives to a job: they are about that one job.
 fn forget_generated(spec: &mut JobSpec) {
-    let generated = |labels: &BTreeMap<String, String>| {
+    let generated = |labels: &StringMap| {
         let mut keys = labels.keys();
         keys.all(|key| well_known::OF_JOB.contains(&key.as_str()))
     };

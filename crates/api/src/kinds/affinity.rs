@@ -1,10 +1,8 @@
 //! Node affinity, pod affinity and pod anti-affinity.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
 
-use crate::{LabelSelector, is_default};
+use crate::{LabelSelector, StringMap, is_default};
 
 /// Restricts or ranks the nodes for a pod. Requirements are checked only when the pod is scheduled: a running pod stays.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -187,7 +185,7 @@ impl NodeSelector {
     }
 
     /// True if one of the terms selects the node with this name and these labels.
-    pub fn selects(&self, name: &str, labels: &BTreeMap<String, String>) -> bool {
+    pub fn selects(&self, name: &str, labels: &StringMap) -> bool {
         self.node_selector_terms
             .iter()
             .any(|term| term.selects(name, labels))
@@ -196,7 +194,7 @@ impl NodeSelector {
 
 impl NodeSelectorTerm {
     /// True if there are requirements, and all hold for the node with this name and these labels.
-    pub fn selects(&self, name: &str, labels: &BTreeMap<String, String>) -> bool {
+    pub fn selects(&self, name: &str, labels: &StringMap) -> bool {
         let mut expressions = self.match_expressions.iter();
         let mut fields = self.match_fields.iter();
         expressions.len() + fields.len() > 0

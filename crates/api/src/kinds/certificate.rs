@@ -1,10 +1,8 @@
 //! Certificates that are issued and renewed automatically, as in `cert-manager.io/v1`.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
 
-use crate::{Condition, ObjectMeta, Time, is_default};
+use crate::{Condition, ObjectMeta, StringMap, Time, is_default};
 
 /// A certificate that is kept in a secret and renewed before it expires.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -80,10 +78,10 @@ pub struct CertificateSpec {
 pub struct CertificateSecretTemplate {
     /// Annotations.
     #[serde(skip_serializing_if = "is_default")]
-    pub annotations: BTreeMap<String, String>,
+    pub annotations: StringMap,
     /// Labels.
     #[serde(skip_serializing_if = "is_default")]
-    pub labels: BTreeMap<String, String>,
+    pub labels: StringMap,
 }
 
 /// Who signs a certificate.

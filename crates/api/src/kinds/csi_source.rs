@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ObjectKey, is_default, names, node_label};
+use crate::{ObjectKey, StringMap, is_default, names, node_label};
 
 /// As in a CSINode.
 const NODE_ID_BYTES_MAX: usize = 256;
@@ -97,7 +97,7 @@ impl CsiVolumeSource {
 
 impl NodeCsiDriver {
     /// Why a node with these labels cannot have the driver. A driver sets only labels that the agent could, and changes none.
-    pub fn problem(&self, labels: &BTreeMap<String, String>) -> Option<String> {
+    pub fn problem(&self, labels: &StringMap) -> Option<String> {
         if let Some(problem) = names::csi_driver(&self.name) {
             return Some(format!("its name {problem}"));
         }

@@ -1,10 +1,10 @@
 //! Secrets that are copied from a source outside the cluster.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Condition, ObjectMeta, duration, is_default};
+use crate::{Condition, ObjectMeta, StringMap, duration, is_default};
 
 const REFRESH_INTERVAL: Duration = Duration::from_secs(300);
 
@@ -67,10 +67,10 @@ pub struct SecretTemplate {
     pub r#type: String,
     /// Labels to set.
     #[serde(skip_serializing_if = "is_default")]
-    pub labels: BTreeMap<String, String>,
+    pub labels: StringMap,
     /// Annotations to set.
     #[serde(skip_serializing_if = "is_default")]
-    pub annotations: BTreeMap<String, String>,
+    pub annotations: StringMap,
 }
 
 /// Observed state of an ExternalSecret or a SealedSecret.

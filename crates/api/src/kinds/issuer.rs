@@ -1,10 +1,8 @@
 //! The issuers of certificates, as in `cert-manager.io/v1`.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
 
-use crate::{AcmeDns01, Condition, ObjectMeta, SecretKeySelector, is_default};
+use crate::{AcmeDns01, Condition, ObjectMeta, SecretKeySelector, StringMap, is_default};
 
 /// Signs the certificates of its namespace.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -114,7 +112,7 @@ pub struct AcmeSolver {
 pub struct AcmeSolverSelector {
     /// Labels of the certificates.
     #[serde(skip_serializing_if = "is_default")]
-    pub match_labels: BTreeMap<String, String>,
+    pub match_labels: StringMap,
     /// These names.
     #[serde(skip_serializing_if = "is_default")]
     pub dns_names: Vec<String>,

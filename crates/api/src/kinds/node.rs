@@ -1,16 +1,14 @@
 //! Nodes.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Cidr, ConditionStatus, MachineUpgrade, NodeEngine, NodeSystemInfo, ObjectMeta, Quantity, Time,
-    is_default, open_enum::open_enum, well_known,
+    Cidr, CompactMap, ConditionStatus, MachineUpgrade, NodeEngine, NodeSystemInfo, ObjectMeta, Quantity,
+    Time, is_default, open_enum::open_enum, well_known,
 };
 
 /// Amounts of resources by name: `cpu`, `memory`, `ephemeral-storage`, `pods`, extended resources.
-pub type ResourceList = BTreeMap<String, Quantity>;
+pub type ResourceList = CompactMap<Quantity>;
 
 /// A machine that runs pods.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

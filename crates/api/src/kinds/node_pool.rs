@@ -5,8 +5,8 @@ use std::{collections::BTreeMap, time::Duration};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Condition, ConditionStatus, Machine, MachinePhase, ObjectMeta, PoolAutoscaling, Quantity, Taint, Time,
-    ZoneBackoff, is_default,
+    Condition, ConditionStatus, Machine, MachinePhase, ObjectMeta, PoolAutoscaling, Quantity, StringMap,
+    Taint, Time, ZoneBackoff, is_default,
 };
 
 /// Nodes with common labels, taints and bounds. A node belongs to the pool that its label `skep.io/pool` names (`skep agent
@@ -35,7 +35,7 @@ pub struct NodePoolSpec {
     pub description: String,
     /// Labels set on the pool's nodes, overriding their own.
     #[serde(skip_serializing_if = "is_default")]
-    pub labels: BTreeMap<String, String>,
+    pub labels: StringMap,
     /// Taints set on the pool's nodes.
     #[serde(skip_serializing_if = "is_default")]
     pub taints: Vec<Taint>,

@@ -1,13 +1,11 @@
 //! Pods and pod templates.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
 
 use crate::{
     Affinity, Container, ObjectMeta, PodResourceClaim, PodSchedulingGate, PodSecurityContext, PodStatus,
-    PreemptionPolicy, ResourceList, ResourceRequirements, Shared, TaintEffect, TopologySpreadConstraint,
-    Volume, is_default,
+    PreemptionPolicy, ResourceList, ResourceRequirements, Shared, StringMap, TaintEffect,
+    TopologySpreadConstraint, Volume, is_default,
 };
 
 /// Containers that run on one node and share its lifetime, address and volumes.
@@ -75,7 +73,7 @@ pub struct PodSpec {
     /// Labels that the node must have.
     #[serde(skip_serializing_if = "is_default")]
     #[cfg_attr(test, schemars(extend("x-kubernetes-map-type" = "atomic")))]
-    pub node_selector: BTreeMap<String, String>,
+    pub node_selector: StringMap,
     /// Name of the node that the pod is bound to; set by the scheduler where empty.
     #[serde(skip_serializing_if = "is_default")]
     pub node_name: String,
@@ -191,7 +189,7 @@ impl Default for PodSpec {
             active_deadline_seconds: None,
             dns_policy: DnsPolicy::ClusterFirst,
             dns_config: None,
-            node_selector: BTreeMap::new(),
+            node_selector: StringMap::new(),
             node_name: String::new(),
             tolerations: Shared::default(),
             affinity: None,

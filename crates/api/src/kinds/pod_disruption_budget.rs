@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Condition, IntOrString, LabelSelector, ObjectMeta, Time, is_default};
+use crate::{Condition, IntOrString, LabelSelector, ObjectMeta, StringMap, Time, is_default};
 
 /// Limits voluntary disruptions: how many of the selected pods may be evicted at the same time, as by `skep drain`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -78,7 +78,7 @@ pub struct PodDisruptionBudgetStatus {
 
 impl PodDisruptionBudget {
     /// True if the budget selects pods with these labels.
-    pub fn selects(&self, labels: &BTreeMap<String, String>) -> bool {
+    pub fn selects(&self, labels: &StringMap) -> bool {
         self.spec
             .selector
             .as_ref()

@@ -218,7 +218,7 @@ impl Container {
             .resources
             .limits
             .iter()
-            .filter(|(resource, _)| !requests.contains_key(*resource));
+            .filter(|(resource, _)| !requests.contains_key(resource));
         requests
             .iter()
             .chain(unstated)

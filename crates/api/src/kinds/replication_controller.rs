@@ -1,10 +1,8 @@
 //! Replication controllers.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
 
-use crate::{LabelSelector, ObjectMeta, PodTemplateSpec, ReplicaSetStatus, is_default};
+use crate::{LabelSelector, ObjectMeta, PodTemplateSpec, ReplicaSetStatus, StringMap, is_default};
 
 /// Keeps a number of identical pods running; the predecessor of ReplicaSet.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,7 +30,7 @@ pub struct ReplicationControllerSpec {
     /// Labels of its pods; those of the template where not stated.
     #[serde(skip_serializing_if = "is_default")]
     #[cfg_attr(test, schemars(extend("x-kubernetes-map-type" = "atomic")))]
-    pub selector: BTreeMap<String, String>,
+    pub selector: StringMap,
     /// Template for new pods.
     pub template: PodTemplateSpec,
 }
@@ -42,7 +40,7 @@ impl Default for ReplicationControllerSpec {
         Self {
             replicas: 1,
             min_ready_seconds: 0,
-            selector: BTreeMap::new(),
+            selector: StringMap::new(),
             template: PodTemplateSpec::default(),
         }
     }

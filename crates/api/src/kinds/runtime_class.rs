@@ -1,10 +1,8 @@
 //! Runtime classes.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
 
-use crate::{ObjectMeta, ResourceList, Toleration, is_default};
+use crate::{ObjectMeta, ResourceList, StringMap, Toleration, is_default};
 
 /// Names a runtime of the nodes' engines, which pods choose by `runtimeClassName`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,7 +39,7 @@ pub struct RuntimeScheduling {
     /// Labels that the node must have.
     #[serde(skip_serializing_if = "is_default")]
     #[cfg_attr(test, schemars(extend("x-kubernetes-map-type" = "atomic")))]
-    pub node_selector: BTreeMap<String, String>,
+    pub node_selector: StringMap,
     /// Taints that the pods tolerate.
     #[serde(skip_serializing_if = "is_default")]
     pub tolerations: Vec<Toleration>,

@@ -1,10 +1,8 @@
 //! A stable name and address for a changing set of pods.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
 
-use crate::{Condition, IntOrString, ObjectMeta, Protocol, is_default};
+use crate::{Condition, IntOrString, ObjectMeta, Protocol, StringMap, is_default};
 
 /// A stable name and virtual address for a set of pods, or for endpoints outside the cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,7 +29,7 @@ pub struct ServiceSpec {
     /// Labels of the pods behind it. Empty: its endpoints are managed by others, as EndpointSlices.
     #[serde(skip_serializing_if = "is_default")]
     #[cfg_attr(test, schemars(extend("x-kubernetes-map-type" = "atomic")))]
-    pub selector: BTreeMap<String, String>,
+    pub selector: StringMap,
     /// The ports it listens on.
     #[serde(skip_serializing_if = "is_default")]
     #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "port")))]

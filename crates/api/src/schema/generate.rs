@@ -8,8 +8,8 @@ use serde_json::Value;
 
 use super::derived;
 use crate::{
-    Condition, ControllerRevisionData, CustomObject, Kind, LabelSelector, MicroTime, ObjectReference,
-    PersistentVolumeSpec, Quantity, Shared, Time,
+    CompactMap, Condition, ControllerRevisionData, CustomObject, Kind, LabelSelector, MicroTime,
+    ObjectReference, PersistentVolumeSpec, Quantity, Shared, Time,
     image::{Digest, Reference},
 };
 
@@ -46,23 +46,31 @@ inline_schemas! {
     Time: { "type": "string", "format": "date-time" },
 }
 
-impl<T: JsonSchema> JsonSchema for Shared<T> {
-    fn inline_schema() -> bool {
-        T::inline_schema()
-    }
+/// Gives a wrapper the schema of the type that it is serialized as.
+macro_rules! schema_as {
+    ($wrapper:ty, $plain:ty) => {
+        impl<T: JsonSchema> JsonSchema for $wrapper {
+            fn inline_schema() -> bool {
+                <$plain>::inline_schema()
+            }
 
-    fn schema_name() -> Cow<'static, str> {
-        T::schema_name()
-    }
+            fn schema_name() -> Cow<'static, str> {
+                <$plain>::schema_name()
+            }
 
-    fn schema_id() -> Cow<'static, str> {
-        T::schema_id()
-    }
+            fn schema_id() -> Cow<'static, str> {
+                <$plain>::schema_id()
+            }
 
-    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        T::json_schema(generator)
-    }
+            fn json_schema(generator: &mut SchemaGenerator) -> Schema {
+                <$plain>::json_schema(generator)
+            }
+        }
+    };
 }
+
+schema_as!(Shared<T>, T);
+schema_as!(CompactMap<T>, BTreeMap<String, T>);
 
 fn render(roots: &[(&str, Schema)]) -> String {
     let mut lines = BTreeMap::new();

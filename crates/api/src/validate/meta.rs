@@ -1,10 +1,12 @@
 //! Validates metadata; helpers that many kinds share.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 
-use crate::{Kind, Object, ObjectMeta, Reason, errors::Errors, mtls, names, path::Path, well_known};
+use crate::{
+    Kind, Object, ObjectMeta, Reason, StringMap, errors::Errors, mtls, names, path::Path, well_known,
+};
 
 /// The most that an object's annotations may hold, keys and values together: 256 KiB.
 const ANNOTATIONS_BYTES_MAX: usize = 256 << 10;
@@ -80,7 +82,7 @@ fn namespace(kind: Kind, meta: &ObjectMeta, path: &Path<'_>, errors: &mut Errors
 }
 
 /// Checks labels and other maps with the same syntax.
-pub(crate) fn labels(labels: &BTreeMap<String, String>, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn labels(labels: &StringMap, path: &Path<'_>, errors: &mut Errors) {
     for (key, value) in labels {
         errors.about(path, key, names::qualified_name(key));
         errors.about(&path.key(key), value, names::label_value(value));
@@ -88,7 +90,7 @@ pub(crate) fn labels(labels: &BTreeMap<String, String>, path: &Path<'_>, errors:
     }
 }
 
-fn annotations(annotations: &BTreeMap<String, String>, path: &Path<'_>, errors: &mut Errors) {
+fn annotations(annotations: &StringMap, path: &Path<'_>, errors: &mut Errors) {
     let mut total = 0;
     for (key, value) in annotations {
         // Annotation keys may have upper-case prefixes.

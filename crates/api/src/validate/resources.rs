@@ -48,7 +48,7 @@ pub(super) fn requirements(resources: &ResourceRequirements, path: &Path<'_>, er
     let requests = path.field("requests");
     let limits = path.field("limits");
     // A request that equals the limit was most likely derived from it: one error is enough.
-    let own = |(name, request): &(&String, &Quantity)| resources.limits.get(*name) != Some(*request);
+    let own = |(name, request): &(&String, &Quantity)| resources.limits.get(name) != Some(*request);
     list(resources.requests.iter().filter(own), &requests, errors);
     list(resources.limits.iter(), &limits, errors);
     let names = || resources.limits.keys().chain(resources.requests.keys());

@@ -24,7 +24,7 @@ pub(super) fn check(object: &Object, root: &Path<'_>, errors: &mut Errors) {
     };
     for key in SETTINGS
         .into_iter()
-        .filter(|key| template.metadata.annotations.contains_key(*key))
+        .filter(|key| template.metadata.annotations.contains_key(key))
     {
         errors.forbidden(
             &root.field(template_path).field("metadata.annotations").key(key),

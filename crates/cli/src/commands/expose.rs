@@ -1,11 +1,11 @@
 //! `skep expose`: a service for the pods of an object.
 
-use std::{collections::BTreeMap, process::ExitCode};
+use std::process::ExitCode;
 
 use anyhow::{anyhow, bail};
 use clap::Args;
 use serde_json::{Value, json};
-use skep_api::{Kind, labels, well_known};
+use skep_api::{Kind, StringMap, labels, well_known};
 use skep_client::{Context, ResourceId, reads};
 
 use super::create::{self, Common};
@@ -227,7 +227,7 @@ fn ports_of(kind: Kind, object: &Value) -> Vec<Port> {
 }
 
 /// Reads `a=b,c=d`.
-fn equalities(text: &str) -> anyhow::Result<BTreeMap<String, String>> {
+fn equalities(text: &str) -> anyhow::Result<StringMap> {
     let selector = labels::parse(text)?;
     if selector.is_empty() || !selector.match_expressions.is_empty() {
         bail!("`{text}` is not a list of labels: write key=value, with commas between several");

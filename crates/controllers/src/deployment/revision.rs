@@ -1,9 +1,9 @@
 //! Revisions: finds or creates the replica set of the current template, and numbers it.
 
-use std::collections::BTreeMap;
-
 pub(crate) use skep_admission::well_known::POD_TEMPLATE_HASH;
-use skep_api::{Deployment, Kind, ObjectMeta, OwnerReference, ReplicaSet, ReplicaSetSpec, ReplicaSetStatus};
+use skep_api::{
+    Deployment, Kind, ObjectMeta, OwnerReference, ReplicaSet, ReplicaSetSpec, ReplicaSetStatus, StringMap,
+};
 
 use super::{
     bounds::Bounds,
@@ -99,7 +99,7 @@ fn new_set(ctx: &Context<'_>, deployment: &Deployment, revision: i64) -> Replica
         name,
         namespace: deployment.metadata.namespace.clone(),
         labels: template.metadata.labels.clone(),
-        annotations: BTreeMap::from([(REVISION.to_owned(), revision.to_string())]),
+        annotations: StringMap::from([(REVISION.to_owned(), revision.to_string())]),
         owner_references: vec![OwnerReference::controller_of(
             Kind::Deployment,
             &deployment.metadata,

@@ -4,7 +4,7 @@ use std::{cmp::Reverse, collections::BTreeMap};
 
 use skep_api::{
     AddressType, Endpoint, EndpointPort, EndpointSlice, Kind, Object, ObjectMeta, OwnerReference, Resource,
-    merge::LAST_APPLIED, rollout::TrafficShare,
+    StringMap, merge::LAST_APPLIED, rollout::TrafficShare,
 };
 use skep_state::{Change, DeleteOptions, State};
 
@@ -50,7 +50,7 @@ pub(crate) struct Slices<'a> {
     /// Names the controller that manages the slices.
     pub manager: &'static str,
     /// Further labels of each slice.
-    pub labels: BTreeMap<String, String>,
+    pub labels: StringMap,
     /// Each of these has one empty slice while it has no endpoints, by which readers tell "none" from "not known yet".
     pub placeholders: Vec<AddressType>,
     /// The canary among the endpoints.
@@ -115,7 +115,7 @@ impl Slices<'_> {
         &self,
         group: &Group,
         unused: &mut Vec<&EndpointSlice>,
-        labels: &BTreeMap<String, String>,
+        labels: &StringMap,
         changes: &mut Vec<Change>,
     ) -> bool {
         let Some(index) = unused
@@ -136,7 +136,7 @@ impl Slices<'_> {
         before: &EndpointSlice,
         ports: Vec<EndpointPort>,
         endpoints: Vec<Endpoint>,
-        labels: &BTreeMap<String, String>,
+        labels: &StringMap,
     ) -> Option<Change> {
         let mut slice = EndpointSlice {
             metadata: before.metadata.clone(),
@@ -174,7 +174,7 @@ impl Slices<'_> {
             .collect()
     }
 
-    fn slice(&self, group: Group, name: String, labels: &BTreeMap<String, String>) -> EndpointSlice {
+    fn slice(&self, group: Group, name: String, labels: &StringMap) -> EndpointSlice {
         let metadata = ObjectMeta {
             name,
             generate_name: format!("{}-", self.meta.name),

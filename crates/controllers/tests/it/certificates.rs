@@ -356,7 +356,13 @@ fn labels_of_the_template_come_and_go_and_others_stay() {
         sim.edit::<Secret>("web-tls", |secret| *secret = changed);
         let secret = sim.get::<Secret>("web-tls");
         assert_eq!(labelled(&sim.get("web"), &secret), None);
-        secret.metadata.labels.into_keys().collect::<Vec<_>>().join(" ")
+        secret
+            .metadata
+            .labels
+            .keys()
+            .cloned()
+            .collect::<Vec<_>>()
+            .join(" ")
     };
     assert_eq!(labels("labels: {a: '1', b: '2'}"), "a b own");
     assert_eq!(labels("labels: {b: '2'}"), "b own");

@@ -4,9 +4,8 @@ pub mod channel;
 mod release;
 mod waves;
 
-use std::collections::BTreeMap;
-
 use futures::{StreamExt, stream};
+use skep_api::StringMap;
 use skep_client::{Context, errors::one_line};
 
 pub use self::{
@@ -20,7 +19,7 @@ pub struct Member {
     /// The name of its context.
     pub name: String,
     /// The labels of its context.
-    pub labels: BTreeMap<String, String>,
+    pub labels: StringMap,
     /// The client for the member's cluster.
     pub ctx: Context,
 }

@@ -8,7 +8,7 @@ use std::{
 
 use skep_api::{
     Container, ContainerPort, Object, ObjectKey, ObjectMeta, PodPhase, PodSpec, PodStatus, Protocol,
-    ServiceAccount, mtls,
+    ServiceAccount, StringMap, mtls,
 };
 
 use super::{in_namespace, number};
@@ -25,7 +25,7 @@ pub struct Pod {
     /// The phase.
     pub phase: PodPhase,
     /// The labels, shared between pods of one template.
-    pub labels: Arc<BTreeMap<String, String>>,
+    pub labels: Arc<StringMap>,
     /// Named container ports.
     pub ports: Arc<[NamedPort]>,
     /// Shared between pods of one template.

@@ -104,7 +104,7 @@ fn workload<'a>(name: &'a str, pod: &'a Pod) -> &'a str {
         let (replica_set, _) = name.rsplit_once('-')?;
         replica_set.strip_suffix(hash.as_str())?.strip_suffix('-')
     });
-    let labelled = || WORKLOAD_LABELS.iter().find_map(|label| pod.labels.get(*label));
+    let labelled = || WORKLOAD_LABELS.iter().find_map(|label| pod.labels.get(label));
     deployment
         .or_else(|| labelled().map(String::as_str))
         .unwrap_or(name)

@@ -1,11 +1,8 @@
 //! The rules of the node's pods: source addresses and host ports.
 
-use std::{
-    collections::BTreeMap,
-    net::{IpAddr, SocketAddr},
-};
+use std::net::{IpAddr, SocketAddr};
 
-use skep_api::{Object, ObjectKey, Pod, PodPhase};
+use skep_api::{Object, ObjectKey, Pod, PodPhase, StringMap};
 
 use super::{
     base::{HOST_ADDRESSES, HOST_PORTS, INTERFACES, PODS, SELVES},
@@ -25,7 +22,7 @@ pub(super) struct LocalPod {
     pub(super) key: ObjectKey,
     pub(super) interface: Name,
     pub(super) address: IpAddr,
-    pub(super) labels: BTreeMap<String, String>,
+    pub(super) labels: StringMap,
     host_ports: Vec<HostPort>,
 }
 

@@ -1,11 +1,8 @@
 //! Matches rules against the ends of a connection.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    net::IpAddr,
-};
+use std::{collections::BTreeSet, net::IpAddr};
 
-use skep_api::{Cidr, EgressPolicy, Namespace, NetworkPolicy, ObjectKey};
+use skep_api::{Cidr, EgressPolicy, Namespace, NetworkPolicy, ObjectKey, StringMap};
 
 use super::{Allow, ClusterPolicy, Peer, Ports, Selection, selection::Namespaces};
 use crate::facts::{Facts, Pod, names_match};
@@ -81,7 +78,7 @@ impl Ports {
 
 impl Selection {
     /// True if a pod of this namespace with these labels is selected.
-    pub(crate) fn has(&self, facts: &Facts, namespace: &str, labels: &BTreeMap<String, String>) -> bool {
+    pub(crate) fn has(&self, facts: &Facts, namespace: &str, labels: &StringMap) -> bool {
         let is_there = match &self.namespaces {
             Namespaces::One(name) => name == namespace,
             Namespaces::Labelled(selector) if selector.is_empty() => true,

@@ -20,9 +20,7 @@ pub(crate) use matching::{Party, is_within};
 pub(crate) use selection::Selection;
 pub(crate) use tiers::Tiers;
 
-use std::collections::BTreeMap;
-
-use skep_api::{EgressPolicy, Kind, NetworkPolicy, PolicyType};
+use skep_api::{EgressPolicy, Kind, NetworkPolicy, PolicyType, StringMap};
 
 use crate::facts::Facts;
 
@@ -56,7 +54,7 @@ impl Policy<'_> {
 pub(crate) fn restricting<'a>(
     facts: &'a Facts,
     namespace: &str,
-    labels: &BTreeMap<String, String>,
+    labels: &StringMap,
     direction: PolicyType,
 ) -> Vec<Policy<'a>> {
     let network = facts.list::<NetworkPolicy>(Some(namespace));

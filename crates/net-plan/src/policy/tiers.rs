@@ -1,8 +1,6 @@
 //! [`Tiers`]: the ClusterNetworkPolicies of a pod.
 
-use std::collections::BTreeMap;
-
-use skep_api::PolicyType;
+use skep_api::{PolicyType, StringMap};
 
 use super::{ClusterPolicy, ClusterRule, Tier};
 use crate::facts::Facts;
@@ -15,12 +13,7 @@ pub(crate) struct Tiers<'a> {
 }
 
 impl<'a> Tiers<'a> {
-    pub(crate) fn of(
-        facts: &'a Facts,
-        namespace: &str,
-        labels: &BTreeMap<String, String>,
-        direction: PolicyType,
-    ) -> Self {
+    pub(crate) fn of(facts: &'a Facts, namespace: &str, labels: &StringMap, direction: PolicyType) -> Self {
         let applies = |policy: &&ClusterPolicy| {
             !policy.rules(direction).is_empty() && policy.subject.has(facts, namespace, labels)
         };

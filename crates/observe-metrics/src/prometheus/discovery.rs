@@ -1,12 +1,9 @@
 //! Prometheus' HTTP service discovery, for pods and Services with the annotation `prometheus.io/scrape: "true"`.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    net::SocketAddr,
-};
+use std::{collections::BTreeSet, net::SocketAddr};
 
 use serde_json::{Value, json};
-use skep_api::{EndpointSlice, ObjectKey, ObjectMeta, Pod, PodPhase, Protocol, Service};
+use skep_api::{EndpointSlice, ObjectKey, ObjectMeta, Pod, PodPhase, Protocol, Service, StringMap};
 use skep_state::State;
 
 use super::text::sanitize;
@@ -55,7 +52,7 @@ fn of_slice(state: &State, slice: &EndpointSlice) -> Option<Vec<Value>> {
 /// The scrape settings in the annotations of an object.
 struct Scrape {
     ports: BTreeSet<u16>,
-    labels: BTreeMap<String, String>,
+    labels: StringMap,
 }
 
 impl Scrape {

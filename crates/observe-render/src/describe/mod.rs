@@ -33,8 +33,6 @@ mod waiting;
 mod webhook;
 mod workload;
 
-use std::collections::BTreeMap;
-
 use page::Page;
 use skep_api::{Kind, Object, ObjectMeta, Time};
 use skep_controllers::{Evictions, Replicated, Settings};
@@ -189,8 +187,8 @@ fn labels(page: &mut Page, level: usize, meta: &ObjectMeta) {
     }
 }
 
-fn pairs(map: &BTreeMap<String, String>, between: &str) -> Vec<String> {
-    map.iter()
+fn pairs<'a>(map: impl IntoIterator<Item = (&'a String, &'a String)>, between: &str) -> Vec<String> {
+    map.into_iter()
         .map(|(key, value)| format!("{key}{between}{}", value.replace('\n', "\\n")))
         .collect()
 }

@@ -7,8 +7,8 @@ use skep_api::{
     Affinity, ContainerRestartPolicy, LabelSelector, Node, NodeAffinity, NodeInclusionPolicy, NodeSelector,
     NodeSelectorOperator, NodeSelectorRequirement, NodeSelectorTerm, Pod, PodAffinity, PodAffinityTerm,
     PodAntiAffinity, PodSchedulingGate, PreemptionPolicy, PreferredSchedulingTerm, Protocol, ResourceList,
-    TaintEffect, Toleration, TolerationOperator, TopologySpreadConstraint, UnsatisfiableConstraintAction,
-    WeightedPodAffinityTerm,
+    StringMap, TaintEffect, Toleration, TolerationOperator, TopologySpreadConstraint,
+    UnsatisfiableConstraintAction, WeightedPodAffinityTerm,
 };
 use skep_scheduler::Budget;
 use skep_test_kit::{at, node, pod, quantity, replica_set};
@@ -313,12 +313,12 @@ impl Choices {
         spread
     }
 
-    pub(crate) fn namespaces(&mut self) -> BTreeMap<String, BTreeMap<String, String>> {
+    pub(crate) fn namespaces(&mut self) -> BTreeMap<String, StringMap> {
         let team = self.one_of(&["blue", "red"]).to_owned();
-        let labels = BTreeMap::from([("team".to_owned(), team)]);
+        let labels = StringMap::from([("team".to_owned(), team)]);
         BTreeMap::from([
             ("other".to_owned(), labels),
-            ("default".to_owned(), BTreeMap::new()),
+            ("default".to_owned(), StringMap::new()),
         ])
     }
 

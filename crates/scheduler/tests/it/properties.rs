@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 
 use proptest::prelude::*;
 use skep_api::{
-    ConditionStatus, ContainerPort, Node, NodeCondition, NodeConditionType, Pod, Quantity, TaintEffect,
+    ConditionStatus, ContainerPort, Node, NodeCondition, NodeConditionType, Pod, Quantity, ResourceList,
+    TaintEffect,
 };
 use skep_scheduler::{Outcome, Scheduler};
 use skep_test_kit::{NodeBuilder, PodBuilder, node, pod, replica_set};
@@ -125,7 +126,7 @@ fn feasible(pod: &Pod, node: &Node, beside: &[&Pod]) -> bool {
 }
 
 fn enough_of_everything(pod: &Pod, node: &Node, beside: &[&Pod]) -> bool {
-    let mut wanted: BTreeMap<String, Quantity> = BTreeMap::new();
+    let mut wanted: ResourceList = ResourceList::new();
     for pod in beside.iter().copied().chain([pod]) {
         for (name, amount) in pod.requests() {
             *wanted.entry(name).or_default() += amount;
@@ -136,7 +137,7 @@ fn enough_of_everything(pod: &Pod, node: &Node, beside: &[&Pod]) -> bool {
     let mine = pod.requests();
     wanted
         .iter()
-        .filter(|(name, _)| *name == "pods" || mine.get(*name).is_some_and(|amount| !amount.is_zero()))
+        .filter(|(name, _)| *name == "pods" || mine.get(name).is_some_and(|amount| !amount.is_zero()))
         .all(|(name, amount)| *amount <= node.status.allocatable.get(name).copied().unwrap_or_default())
 }
 

@@ -5,8 +5,8 @@ use std::{cmp::Reverse, collections::BTreeMap};
 use skep_api::{
     Affinity, ConditionStatus, Container, ContainerPort, ContainerRestartPolicy, LabelSelector, Node,
     NodeCondition, NodeConditionType, NodeInclusionPolicy, NodeSelector, NodeSelectorOperator,
-    NodeSelectorRequirement, Pod, PodAffinityTerm, PodSpec, Quantity, Taint, TaintEffect,
-    TopologySpreadConstraint, UnsatisfiableConstraintAction,
+    NodeSelectorRequirement, Pod, PodAffinityTerm, PodSpec, Quantity, ResourceList, StringMap, Taint,
+    TaintEffect, TopologySpreadConstraint, UnsatisfiableConstraintAction,
 };
 use skep_scheduler::Budget;
 
@@ -18,7 +18,7 @@ pub(crate) struct World {
     pub(crate) placed: Vec<Pod>,
     /// Nominated pods and their nodes.
     pub(crate) nominated: Vec<(Pod, String)>,
-    pub(crate) namespaces: BTreeMap<String, BTreeMap<String, String>>,
+    pub(crate) namespaces: BTreeMap<String, StringMap>,
     pub(crate) budgets: Vec<Budget>,
 }
 
@@ -156,7 +156,7 @@ impl World {
                 && other.metadata.uid != pod.metadata.uid
         });
         let beside: Vec<&Pod> = self.on(node).chain(kept.map(|(other, _)| other)).collect();
-        let mut wanted: BTreeMap<String, Quantity> = BTreeMap::new();
+        let mut wanted: ResourceList = ResourceList::new();
         for pod in beside.iter().copied().chain([pod]) {
             for (name, amount) in requests(pod) {
                 *wanted.entry(name).or_default() += amount;
@@ -166,7 +166,7 @@ impl World {
         let mine = requests(pod);
         let enough = wanted
             .iter()
-            .filter(|(name, _)| *name == "pods" || mine.get(*name).is_some_and(|amount| !amount.is_zero()))
+            .filter(|(name, _)| *name == "pods" || mine.get(name).is_some_and(|amount| !amount.is_zero()))
             .all(|(name, amount)| *amount <= node.status.allocatable.get(name).copied().unwrap_or_default());
         let free = |port: &ContainerPort| {
             !beside
@@ -241,7 +241,7 @@ impl World {
     fn even(&self, pod: &Pod, node: &Node) -> bool {
         let hard = hard_spreads(pod);
         let keys: Vec<&String> = hard.iter().map(|one| &one.topology_key).collect();
-        keys.iter().all(|key| node.metadata.labels.contains_key(*key))
+        keys.iter().all(|key| node.metadata.labels.contains_key(key))
             && hard.iter().all(|one| {
                 let (count, min, own) = self.skew(pod, one, &keys, &node.metadata.labels[&one.topology_key]);
                 count + own - min <= i64::from(one.max_skew)
@@ -257,7 +257,7 @@ impl World {
         domain: &String,
     ) -> (i64, i64, i64) {
         let counts = |node: &&Node| {
-            keys.iter().all(|key| node.metadata.labels.contains_key(*key))
+            keys.iter().all(|key| node.metadata.labels.contains_key(key))
                 && (one.node_affinity_policy == Some(NodeInclusionPolicy::Ignore) || selected(pod, node))
                 && (one.node_taints_policy != Some(NodeInclusionPolicy::Honor)
                     || (tolerated(pod, node) && condition(pod, node)))
@@ -295,7 +295,7 @@ fn counted(pod: &Pod, one: &TopologySpreadConstraint, other: &Pod) -> bool {
         && !other.metadata.is_deleting()
         && one.label_selector.as_ref().unwrap_or(&none).matches(its)
         && keys
-            .filter(|key| mine.contains_key(*key))
+            .filter(|key| mine.contains_key(key))
             .all(|key| mine.get(key) == its.get(key))
 }
 
@@ -311,7 +311,7 @@ fn began(pod: &Pod) -> i64 {
 }
 
 /// The requests of a pod: the peak sum of concurrent containers, or its own, plus the overhead.
-fn requests(pod: &Pod) -> BTreeMap<String, Quantity> {
+fn requests(pod: &Pod) -> ResourceList {
     let spec = &pod.spec;
     let of = |container: &Container, name: &String| {
         let stated = container
@@ -354,7 +354,7 @@ fn requests(pod: &Pod) -> BTreeMap<String, Quantity> {
         .collect()
 }
 
-fn containers_state(spec: &PodSpec, name: &String) -> bool {
+fn containers_state(spec: &PodSpec, name: &str) -> bool {
     let mut containers = spec.init_containers.iter().chain(&spec.containers);
     containers.any(|one| one.resources.requests.contains_key(name) || one.resources.limits.contains_key(name))
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use expect_test::expect;
 use skep_api::{
     Affinity, ContainerImage, LabelSelector, Pod, PodAffinity, PodAffinityTerm, PodAntiAffinity,
-    PodSchedulingGate, PreemptionPolicy, TopologySpreadConstraint,
+    PodSchedulingGate, PreemptionPolicy, StringMap, TopologySpreadConstraint,
 };
 use skep_scheduler::{Budget, Outcome, Scheduler, SchedulerSettings, Scoring};
 use skep_test_kit::{PodBuilder, node, pod};
@@ -307,7 +307,10 @@ fn namespaces_are_selected_by_their_labels() {
     let there = pod("there").namespace("paint").node("a").ready().build();
     let mut scheduler = cluster([node("a").build()]).with([there]).scheduler();
     assert_eq!(scheduler.check(&shy, "a"), Ok(()));
-    scheduler.namespace("paint", &BTreeMap::from([("team".to_owned(), "blue".to_owned())]));
+    scheduler.namespace(
+        "paint",
+        &StringMap::from([("team".to_owned(), "blue".to_owned())]),
+    );
     assert!(scheduler.check(&shy, "a").is_err());
     scheduler.remove_namespace("paint");
     assert_eq!(scheduler.check(&shy, "a"), Ok(()));
@@ -316,8 +319,8 @@ fn namespaces_are_selected_by_their_labels() {
 #[test]
 fn whose_pods_are_meant_is_reported_where_they_are_in_other_namespaces() {
     let mut scheduler = cluster([node("a").label("zone", "x").build()]).scheduler();
-    scheduler.namespace("default", &BTreeMap::new());
-    scheduler.namespace("shop", &BTreeMap::from([("team".to_owned(), "blue".to_owned())]));
+    scheduler.namespace("default", &StringMap::new());
+    scheduler.namespace("shop", &StringMap::from([("team".to_owned(), "blue".to_owned())]));
     let mut description_of = |edit: fn(&mut PodAffinityTerm)| {
         let mut pod = near(pod("p"), "app=db", "zone");
         let affinity = pod.spec.affinity.as_mut().unwrap().pod_affinity.as_mut().unwrap();

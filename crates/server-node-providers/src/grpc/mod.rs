@@ -163,7 +163,7 @@ async fn delete(
                 let nodes = vec![GroupNode {
                     provider_id: machine.id.clone(),
                     name,
-                    labels: meta.labels,
+                    labels: meta.labels.into_iter().collect(),
                 }];
                 client
                     .call("NodeGroupDeleteNodes", DeleteNodes { nodes, id })

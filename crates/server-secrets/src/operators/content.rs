@@ -1,8 +1,6 @@
 //! [`Template`]: makes the content of a Secret from the values of an ExternalSecret.
 
-use std::collections::BTreeMap;
-
-use skep_api::{ObjectKey, ObjectMeta, Secret, SecretTemplate};
+use skep_api::{ObjectKey, ObjectMeta, Secret, SecretTemplate, StringMap};
 use skep_state::State;
 
 use super::{field::Field, store::config_text, target::Content};
@@ -140,7 +138,7 @@ fn config_items(source: Field<'_>) -> Result<Vec<ConfigItem<'_>>, String> {
     })
 }
 
-fn inherited(own: &BTreeMap<String, String>) -> BTreeMap<String, String> {
+fn inherited(own: &StringMap) -> StringMap {
     let mut copy = own.clone();
     copy.retain(|name, _| {
         name == Secret::ROTATE_AFTER || !OF_INSTALLERS.iter().any(|part| name.contains(part))
@@ -148,7 +146,7 @@ fn inherited(own: &BTreeMap<String, String>) -> BTreeMap<String, String> {
     copy
 }
 
-fn texts(data: Data) -> BTreeMap<String, String> {
+fn texts(data: Data) -> StringMap {
     data.into_iter()
         .map(|(key, value)| (key, String::from_utf8_lossy(&value).into_owned()))
         .collect()

@@ -134,7 +134,7 @@ impl<'a> External<'a> {
             spec: format!("{:.16}", hex::sha256(fields.to_string().as_bytes())),
             request: REQUESTS
                 .iter()
-                .filter_map(|name| object.metadata.annotations.get(*name).cloned())
+                .filter_map(|name| object.metadata.annotations.get(name).cloned())
                 .collect(),
             generated_at: generates.then(|| now.whole_secs()),
             ..Record::default()

@@ -1,9 +1,7 @@
 //! [`Sealed`]: a SealedSecret of kubeseal.
 
-use std::collections::BTreeMap;
-
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use skep_api::{CustomObject, ObjectMeta, Secret, SecretTemplate};
+use skep_api::{CustomObject, ObjectMeta, Secret, SecretTemplate, StringMap};
 use skep_state::{Change, State};
 
 use super::{
@@ -110,13 +108,13 @@ fn label(meta: &ObjectMeta) -> String {
     }
 }
 
-fn is_on(annotations: &BTreeMap<String, String>, name: &str) -> bool {
+fn is_on(annotations: &StringMap, name: &str) -> bool {
     annotations
         .get(&format!("sealedsecrets.bitnami.com/{name}"))
         .is_some_and(|value| value == "true")
 }
 
-fn texts(mapping: &Field<'_>) -> Result<BTreeMap<String, String>, String> {
+fn texts(mapping: &Field<'_>) -> Result<StringMap, String> {
     mapping
         .entries()?
         .into_iter()

@@ -1,14 +1,12 @@
 //! Which labels of a node are its agent's: those that people or the node's pool gave it are not the agent's to change.
 
-use std::collections::BTreeMap;
-
-use skep_api::{Node, NodePool, ObjectKey, node_label, well_known::POOL};
+use skep_api::{Node, NodePool, ObjectKey, StringMap, node_label, well_known::POOL};
 use skep_state::State;
 
 /// On a node: the labels that its agent gave it, as JSON.
 const AGENT_LABELS: &str = "skep.io/agent-labels";
 
-type Labels = BTreeMap<String, String>;
+type Labels = StringMap;
 
 /// The node with the labels and annotations that its agent, or the server for it, sets; `None` where it has them.
 pub(super) fn metadata_change(state: &State, stored: &Node, reported: &Node) -> Option<Node> {
@@ -54,7 +52,7 @@ fn own_labels(stored: &Node, reported: &Node) -> Labels {
     }
     let reported_labels = reported.metadata.labels.iter();
     reported_labels
-        .filter(|(key, value)| *key != POOL && stored.metadata.labels.get(*key) == Some(*value))
+        .filter(|(key, value)| *key != POOL && stored.metadata.labels.get(key) == Some(*value))
         .map(|(key, value)| (key.clone(), value.clone()))
         .collect()
 }

@@ -1,18 +1,16 @@
 //! Matches a request against the rules and selectors of webhooks and admission policies.
 
-use std::collections::BTreeMap;
-
 use serde::Deserialize;
 use serde_json::Value;
 use skep_api::{
-    Kind, LabelSelector, Namespace, ObjectKey, OperationType, RuleScope, RuleWithOperations,
+    Kind, LabelSelector, Namespace, ObjectKey, OperationType, RuleScope, RuleWithOperations, StringMap,
     WebhookMatchPolicy,
 };
 use skep_state::State;
 
 use super::request::Request;
 
-type Labels = BTreeMap<String, String>;
+type Labels = StringMap;
 
 /// The version in which the rules want to see the request; `None` if not at all.
 pub(super) fn version(

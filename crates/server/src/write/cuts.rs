@@ -8,7 +8,7 @@ use std::{
 
 use skep_api::{
     EgressPolicy, EndpointSlice, Kind, Namespace, NetworkPolicy, Object, ObjectKey, Pod, PodTemplateSpec,
-    Resource,
+    Resource, StringMap,
 };
 use skep_controllers::topmost_owner;
 use skep_net_plan::{
@@ -101,7 +101,7 @@ struct Workloads<'a> {
     after: &'a State,
     /// The keys of these labels.
     labels: BTreeSet<String>,
-    groups: BTreeMap<(Owner, BTreeMap<String, String>), Group>,
+    groups: BTreeMap<(Owner, StringMap), Group>,
 }
 
 impl<'a> Workloads<'a> {

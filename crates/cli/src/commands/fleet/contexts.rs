@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, path::Path};
 
 use anyhow::{Context as _, bail, ensure};
 use serde_json::{Value, json};
-use skep_api::names;
+use skep_api::{StringMap, names};
 use skep_client::{
     Context,
     config::{Config, ContextEntry},
@@ -17,7 +17,7 @@ use crate::{
 
 const EXTENSION: &str = "skep.io/fleet";
 
-pub(super) type Labels = BTreeMap<String, String>;
+pub(super) type Labels = StringMap;
 
 pub(super) fn add(ctx: &Context, name: &str, file: &Path, labels: Vec<String>) -> anyhow::Result<()> {
     if let Some(problem) = names::dns_subdomain(name) {

@@ -2,9 +2,9 @@
 
 mod policies;
 
-use std::collections::BTreeMap;
-
-use skep_api::{Condition, Job, JobSpec, Pod, PodReplacementPolicy, Resource, RestartPolicy, well_known};
+use skep_api::{
+    Condition, Job, JobSpec, Pod, PodReplacementPolicy, Resource, RestartPolicy, StringMap, well_known,
+};
 use skep_state::Propagation;
 use skep_test_kit::{at, job, pod, start};
 
@@ -311,7 +311,7 @@ fn a_job_with_its_own_selector_adopts_and_releases_pods() {
     let mut sim = Sim::new();
     sim.create(pod("lost").label("app", "sum").node("a").ready());
     sim.create(job("sum").size(2, 2).with(|spec| {
-        let labels: BTreeMap<_, _> = [("app".to_owned(), "sum".to_owned())].into();
+        let labels: StringMap = [("app".to_owned(), "sum".to_owned())].into();
         spec.manual_selector = Some(true);
         spec.selector.match_labels = labels.clone();
         spec.template.metadata.labels = labels;

@@ -1,8 +1,6 @@
 //! Why a service has no endpoints.
 
-use std::collections::BTreeMap;
-
-use skep_api::{EndpointSlice, IntOrString, Pod, Service, ServicePort, ServiceType, Time};
+use skep_api::{EndpointSlice, IntOrString, Pod, Service, ServicePort, ServiceType, StringMap, Time};
 use skep_controllers::ServiceRanges;
 use skep_state::State;
 
@@ -53,7 +51,7 @@ fn has(pod: &Pod, (key, value): (&String, &String)) -> bool {
 }
 
 /// Names the labels of the selector that no pod has: mostly one of them is mistyped.
-fn no_pod(selector: &BTreeMap<String, String>, pods: &[&Pod]) -> String {
+fn no_pod(selector: &StringMap, pods: &[&Pod]) -> String {
     let text = |label: (&String, &String)| format!("{}={}", label.0, label.1);
     let all: Vec<String> = selector.iter().map(text).collect();
     let unknown = selector

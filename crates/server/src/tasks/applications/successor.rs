@@ -129,7 +129,7 @@ fn is_hook_running(state: &State, app: &Application) -> bool {
         let mut namespaces = of_charts.chain(app.spec.objects.iter().map(|object| &*object.namespace));
         ["helm.sh/hook", "argocd.argoproj.io/hook"]
             .iter()
-            .any(|key| meta.annotations.contains_key(*key))
+            .any(|key| meta.annotations.contains_key(key))
             && namespaces.any(|namespace| namespace == meta.namespace)
     };
     state

@@ -5,7 +5,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use skep_api::{Certificate, ClusterIssuer, Issuer, Kind, Object, ObjectKey, Resource};
+use skep_api::{Certificate, ClusterIssuer, Issuer, Kind, Object, ObjectKey, Resource, StringMap};
 use skep_controllers::certificates::AnyIssuer;
 use skep_net_gateway::GatewayKind;
 use skep_state::{State, StateEvent};
@@ -141,7 +141,7 @@ fn is_gateway_or_class(kind: Kind) -> bool {
     )
 }
 
-fn labels(object: Option<&Object>) -> Option<&BTreeMap<String, String>> {
+fn labels(object: Option<&Object>) -> Option<&StringMap> {
     object.map(|object| &object.meta().labels)
 }
 
