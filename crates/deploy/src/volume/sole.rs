@@ -1,7 +1,7 @@
 //! Names the data that a node takes with it when it is switched off or removed.
 
 use skep_api::{Kind, Object};
-use skep_client::{Context, reads::Listing};
+use skep_client::{Context, errors, reads::Listing};
 use skep_volume_backup::inventory::Inventory;
 
 const SHOWN_MAX: usize = 20;
@@ -14,7 +14,13 @@ pub async fn warn_of_sole_copies(ctx: &Context, node: &str, consequence: &str) {
         if kind == Kind::Pod {
             listing.field_selector = format!("spec.nodeName={node}");
         }
-        let documents = listing.objects(ctx).await.unwrap_or_default();
+        let documents = match listing.objects(ctx).await {
+            // Each further kind would wait for the server as long.
+            Err(error) if errors::is_connection_lost(&error) => {
+                return ctx.warn(format_args!("cannot check for data that only node {node} has"));
+            }
+            listed => listed.unwrap_or_default(),
+        };
         objects.extend(
             documents
                 .into_iter()
