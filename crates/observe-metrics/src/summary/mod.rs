@@ -74,6 +74,9 @@ pub struct Summary {
     /// Findings about TLS Secrets that no Certificate renews; set by the server, which can parse them.
     #[serde(skip)]
     pub own_certificates: Vec<Finding>,
+    /// Set by the server; empty in a cluster that no other machine can join.
+    #[serde(skip)]
+    pub server_names: Vec<String>,
     /// One for each BackupSchedule.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub backups: Vec<Backups>,

@@ -2,7 +2,7 @@
 
 use expect_test::expect;
 use serde_json::json;
-use skep_api::{Application, Certificate, Pod};
+use skep_api::{Application, BackupSchedule, Certificate, Pod};
 use skep_observe_metrics::{
     Summary, Window,
     summary::{Health, StoreHealth},
@@ -91,4 +91,22 @@ fn a_dropped_child_needs_attention_and_a_suspended_application_does_not() {
     let findings = Summary::of(&state, &Window::default(), at(10)).findings(&state, at(10));
     let is_named = |name| findings.iter().any(|finding| finding.problem.contains(name));
     assert_eq!(["default/resting", "default/left"].map(is_named), [false, true]);
+}
+
+#[test]
+fn a_schedule_without_its_server_needs_attention_before_its_next_backup() {
+    let problem = |server: &str, servers: &[&str]| {
+        let spec = json!({ "schedule": "@daily", "repository": "/mnt/backup", "server": server });
+        let state = state([object::<BackupSchedule>("nightly", json!({ "spec": spec }))]);
+        let summary = Summary {
+            server_names: servers.iter().map(ToString::to_string).collect(),
+            ..Summary::default()
+        };
+        summary.findings(&state, at(0)).remove(0).problem
+    };
+    assert!(problem("a", &["b"]).contains("there is no server a"));
+    assert!(problem("", &["a", "b"]).contains("which server has its directory"));
+    for (server, servers) in [("a", &["a", "b"][..]), ("", &["a"]), ("a", &[])] {
+        assert!(problem(server, servers).ends_with("no good backup yet"));
+    }
 }

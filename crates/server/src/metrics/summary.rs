@@ -41,6 +41,14 @@ pub(crate) async fn summary(usage: &Usage) -> Summary {
 pub(crate) fn add_servers(summary: &mut Summary, usage: &Usage, state: &State, store: StoreHealth) {
     let now = now();
     summary.store = Some(store);
+    if usage.membership.identity.is_some() {
+        let members = usage.replica.store.peers();
+        summary.server_names = members
+            .borrow()
+            .iter()
+            .map(|member| member.name.clone())
+            .collect();
+    }
     let incidents = skep_controllers::incidents::current(state, now);
     summary.incidents = incidents.iter().map(ToString::to_string).collect();
     for (subject, not_after) in join::expiries(&usage.membership, state) {

@@ -38,7 +38,7 @@ impl Summary {
         findings.0.extend(self.full_disks.iter().map(FullDisk::finding));
         state
             .list(None)
-            .for_each(|schedule| findings.add_backups(schedule, now));
+            .for_each(|schedule| findings.add_backups(schedule, &self.server_names, now));
         state
             .list(None)
             .for_each(|claim| findings.add_claim(state, claim));
@@ -186,7 +186,7 @@ impl Findings {
         }
     }
 
-    fn add_backups(&mut self, schedule: &BackupSchedule, now: Time) {
+    fn add_backups(&mut self, schedule: &BackupSchedule, servers: &[String], now: Time) {
         let BackupSchedule {
             metadata,
             spec,
@@ -205,6 +205,16 @@ impl Findings {
                 "its repository is damaged, and any backup may be affected".to_owned(),
                 "give it a new repository, or repair this one: `restic check --read-data` names the damage"
                     .to_owned(),
+            )
+        } else if !spec.suspend
+            && let Some(problem) = server_problem(schedule, servers)
+        {
+            (
+                problem,
+                format!(
+                    "name one of {} in spec.server: skep edit backupschedule {name}",
+                    servers.join(", ")
+                ),
             )
         } else if let Some(last) = last.filter(|last| !last.error.is_empty()) {
             (
@@ -326,6 +336,17 @@ impl Findings {
             }
         }
     }
+}
+
+/// Why the next backup will fail, after servers have come or gone.
+fn server_problem(schedule: &BackupSchedule, servers: &[String]) -> Option<String> {
+    let server = &schedule.spec.server;
+    if server.is_empty() {
+        let is_ambiguous = schedule.spec.has_directory() && servers.len() > 1;
+        return is_ambiguous.then(|| "it does not say which server has its directory".into());
+    }
+    (!servers.is_empty() && !servers.contains(server))
+        .then(|| format!("there is no server {server} to make its backups"))
 }
 
 fn failing<'a>(conditions: &'a [Condition], name: &str) -> Option<&'a Condition> {
