@@ -22,6 +22,20 @@ fn a_lost_quorum_is_regained() {
 }
 
 #[test]
+fn a_server_that_was_given_up_and_a_removed_node_come_back() {
+    let site = with_servers(2);
+    for machine in [2, 1] {
+        site.stop(machine);
+    }
+    site.ok(1, "skep server recover --the-others-are-lost");
+    assert!(site.up(1, "skep up"));
+    site.ok(1, "skep node remove m1 m2 --yes");
+    follow(&site, "A server's own node was removed");
+    follow(&site, "A former server joins again");
+    site.until(1, "skep get node m2 | grep -w Ready");
+}
+
+#[test]
 fn a_lost_disk_is_replaced() {
     let mut site = with_servers(3);
     with_shop(&site, 2);
