@@ -1,5 +1,5 @@
 //! The end of an installation: the wait for its workloads, and the pruning that depends on it.
-/// Otherwise those among its `plain` manifests only have to survive their start, and Helm's verdict stands for charts.
+
 use std::{cell::RefCell, time::Duration};
 
 use skep_api::ApplicationObject;
@@ -137,6 +137,7 @@ impl Installation<'_> {
 
 impl Session<'_> {
     /// The end of a release whose workloads are ready. They have to stay so if a rollback or the `pending` pruning depends on it.
+    /// Otherwise those among its `plain` manifests only have to survive their start, and Helm's verdict stands for charts.
     pub(crate) async fn prune_when_steady(
         &self,
         record: &mut Record<'_>,

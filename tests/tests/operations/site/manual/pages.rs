@@ -1,4 +1,4 @@
-//! One test for each task page.
+//! Generates a test for each listed page of the manual, and checks that the list is complete.
 
 use std::{fs, path::PathBuf};
 
