@@ -11,5 +11,5 @@ mod status;
 mod throttle;
 
 pub use cluster::{Cluster, Resolved};
-pub use hub::{Access, Backend, Hub, Member, RunningImages, Settings, Tracker, object_name};
+pub use hub::{Access, Backend, Hub, Member, RunningImages, Settings, Tracker, is_kept, object_name};
 pub use node::{Node, Peering, Uplink, free_bytes};

@@ -2,6 +2,7 @@
 
 mod content;
 mod distribute;
+mod missing;
 mod transport;
 
 use std::{

@@ -33,7 +33,7 @@ pub fn object_name(reference: &str) -> String {
 }
 
 /// True if a user has pushed or pinned the image: its name counts on all nodes, and its blobs are never collected.
-pub(crate) fn is_kept(entry: &ImageEntry) -> bool {
+pub fn is_kept(entry: &ImageEntry) -> bool {
     entry.pinned || entry.pulled_by.is_empty()
 }
 

@@ -21,10 +21,14 @@ use skep_image_registry::Reference;
 use skep_proto::{BlobReply, BlobRequest, BlobRoute, ImageEntry, LocateBlobRequest, blob_request::Operation};
 use tonic::Status;
 
-pub use self::{catalog::object_name, settings::Settings, tracker::Tracker};
 pub(crate) use self::{
-    catalog::{find, is_kept, unknown},
+    catalog::{find, unknown},
     swarm::RENEW_INTERVAL,
+};
+pub use self::{
+    catalog::{is_kept, object_name},
+    settings::Settings,
+    tracker::Tracker,
 };
 
 /// Implements `skep.v1.Images`.

@@ -162,3 +162,23 @@ async fn a_restarted_node_remembers_that_the_cluster_is_offline() {
         );
     }
 }
+
+#[tokio::test]
+async fn an_image_is_missing_once_no_node_has_all_of_it() {
+    let nodes = Vec::from_iter((10..50).map(|number| format!("a{number}")));
+    let fixture = Fixture::new(&nodes.join(" "));
+    let mut manifests = Vec::new();
+    for (node, image) in [("a10", "first:1"), ("a30", "damaged:1"), ("a49", "last:1")] {
+        manifests.push(pull(&fixture.node(node), image, image.as_bytes()).await);
+    }
+    let missing = || {
+        fixture
+            .cluster
+            .missing(["first:1", "damaged:1", "last:1"].map(name).into())
+    };
+    assert_eq!(missing().await, Ok(Vec::new()));
+    let layer = manifests[1].layers[0].digest;
+    fixture.node("a30").store().remove(layer).unwrap();
+    fixture.state().nodes.remove("a49");
+    assert_eq!(missing().await, Ok(vec![name("damaged:1"), name("last:1")]));
+}

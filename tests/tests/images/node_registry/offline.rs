@@ -132,9 +132,16 @@ async fn a_damaged_layer_is_dropped_and_pushed_again(fixture: &Fixture) {
     fixture.start("rotten", "rotten:1", "");
     fixture.cannot_pull("rotten", "a layer was damaged on this node's disk");
     assert!(!layer.exists());
+    let state = || {
+        let listed = fixture.ok("image ls");
+        let row = listed.lines().find(|line| line.starts_with("rotten:1 ")).unwrap();
+        ["missing", "kept"].into_iter().find(|state| row.contains(state))
+    };
+    assert_eq!(state(), Some("missing"));
 
     fixture.ok("delete pod rotten");
     fixture.ok(&push);
+    assert_eq!(state(), Some("kept"));
     fixture.start("fresh", "rotten:1", "");
     // containerd may resume its damaged download once more; the next attempt succeeds.
     fixture.ok("wait pod/fresh --for condition=Ready --timeout 2m");

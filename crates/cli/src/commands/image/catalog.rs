@@ -1,12 +1,14 @@
 //! `skep image ls`, `rm`, `prune`, `pin` and `unpin`.
 
+use std::{collections::BTreeSet, time::Duration};
+
 use clap::Args;
 use serde_json::{Value, json};
 use skep_api::Time;
 use skep_client::Context;
 use skep_deploy::running::Running;
 use skep_image_registry::{Digest, Reference, attached_to};
-use skep_image_transfer::Cluster;
+use skep_image_transfer::{Cluster, is_kept};
 use skep_proto::{ImageEntry, RemoveImagesRequest};
 
 use crate::{
@@ -14,6 +16,9 @@ use crate::{
     duration,
     output::{self, ListOutput, Table, non_empty},
 };
+
+/// A node whose link has just failed holds up a survey for longer.
+const SURVEY_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Args, Debug)]
 pub(super) struct List {
@@ -73,28 +78,46 @@ impl List {
             }
         }
         entries.sort_by_cached_key(name);
+        let missing = missing(cluster, &entries).await;
+        let missing = missing
+            .inspect_err(|error| eprintln!("Warning: cannot tell whether nodes have the images: {error}"))
+            .ok();
+        let is_missing = |entry: &ImageEntry| Some(missing.as_ref()?.contains(&name(entry)));
         if let Some(format) = self.output.format {
-            return output::write_list(format, entries.iter().map(list_entry));
+            let list = entries.iter().map(|entry| list_entry(entry, is_missing(entry)));
+            return output::write_list(format, list);
         }
         let now = Time::from(jiff::Timestamp::now());
         let mut table = Table::new(["IMAGE", "DIGEST", "SIZE", "STATE", "IN USE", "AGE", "ORIGIN"]);
         for entry in &entries {
-            table.push(self.row(entry, now));
+            table.push(self.row(entry, is_missing(entry) == Some(true), now));
         }
-        output::write(&table.render())
+        output::write(&table.render())?;
+        if missing.is_some_and(|missing| !missing.is_empty()) {
+            eprintln!(
+                "Warning: no connected node has the images that are `missing`: bring their nodes back, or push them again"
+            );
+        }
+        Ok(())
     }
 
-    fn row(&self, entry: &ImageEntry, now: Time) -> [String; 7] {
-        let (state, origin) = match entry.pulled_by.as_str() {
-            "" => ("kept", entry.origin.clone()),
-            node => ("cached", format!("{}, pulled by {node}", entry.origin)),
+    fn row(&self, entry: &ImageEntry, is_missing: bool, now: Time) -> [String; 7] {
+        let origin = match entry.pulled_by.as_str() {
+            "" => entry.origin.clone(),
+            node => format!("{}, pulled by {node}", entry.origin),
+        };
+        let state = match entry {
+            _ if is_missing => "missing",
+            _ if entry.pinned => "pinned",
+            _ if is_kept(entry) => "kept",
+            _ => "cached",
         };
         let digest = entry.digest.parse::<Digest>().ok().filter(|_| !self.digests);
         [
             name(entry),
             digest.map_or_else(|| entry.digest.clone(), |digest| digest.short()),
             output::size(entry.size),
-            if entry.pinned { "pinned" } else { state }.to_owned(),
+            state.to_owned(),
             if entry.in_use { "yes" } else { "no" }.to_owned(),
             duration::human(now.since(Time::from_millis(entry.created_millis))),
             origin.replace(char::is_control, " "),
@@ -157,6 +180,15 @@ async fn remove(cluster: &Cluster, request: RemoveImagesRequest) -> anyhow::Resu
         .try_for_each(|entry| output::write(&format!("{} removed{note}\n", name(entry))))
 }
 
+/// The names of the pushed and pinned images that no connected node has. A cached one is pulled again when it is needed.
+async fn missing(cluster: &Cluster, entries: &[ImageEntry]) -> anyhow::Result<BTreeSet<String>> {
+    let kept = entries.iter().filter(|entry| is_kept(entry));
+    let survey = cluster.missing(kept.filter_map(|entry| entry.reference.parse().ok()).collect());
+    let missing = tokio::time::timeout(SURVEY_TIMEOUT, survey).await;
+    let missing = missing.map_err(|_| anyhow::anyhow!("a node does not answer"))??;
+    Ok(missing.iter().map(Reference::familiar).collect())
+}
+
 fn name(entry: &ImageEntry) -> String {
     entry
         .reference
@@ -171,12 +203,13 @@ fn is_attachment(entry: &ImageEntry) -> bool {
         .is_ok_and(|name| attached_to(&name).is_some())
 }
 
-fn list_entry(image: &ImageEntry) -> Value {
+fn list_entry(image: &ImageEntry, is_missing: Option<bool>) -> Value {
     json!({
         "name": name(image),
         "digest": image.digest,
         "sizeBytes": image.size,
         "pinned": image.pinned,
+        "missing": is_missing,
         "inUse": image.in_use,
         "origin": non_empty(&image.origin),
         "pulledBy": non_empty(&image.pulled_by),
