@@ -20,11 +20,9 @@ use crate::{
     Meter, Reporter,
     config::{ClusterEntry, Config, UserEntry},
     connection::{Authorization, Connection},
+    local,
     target::Target,
 };
-
-/// The socket of a server with the default data directory: root on its machine needs no config.
-const LOCAL_SOCKET: &str = "/var/lib/skep/skep.sock";
 
 /// The largest response that is accepted, in bytes.
 pub const MESSAGE_BYTES_MAX: usize = 256 << 20;
@@ -309,11 +307,8 @@ impl Context {
                 )
             };
         }
-        if config.contexts.is_empty() && Path::new(LOCAL_SOCKET).exists() {
-            return Ok(Target::socket(Path::new(LOCAL_SOCKET)));
-        }
         if config.contexts.is_empty() {
-            bail!("no cluster is configured: run `skep up` on this machine first, or name one with --server");
+            return Ok(Target::socket(&local::server_socket(Path::new(local::DATA_DIR))?));
         }
         if name.is_empty() {
             bail!("no context is chosen: choose one with `skep config use-context NAME`");

@@ -12,6 +12,7 @@ pub mod format;
 mod header;
 mod id;
 pub mod live;
+mod local;
 pub mod members;
 mod metrics;
 mod networks;
