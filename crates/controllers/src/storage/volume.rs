@@ -14,6 +14,11 @@ use crate::{Context, Controller, Reconciled, pods::status_change};
 
 pub(super) const NAME: &str = "persistentvolume-controller";
 
+/// The messages of a volume that its claim has left: during a move, and otherwise.
+const MOVING: &str = "its claim gave it up for a move; until that has ended, the only data is here";
+const GIVEN_UP: &str =
+    "its claim gave it up or was removed by force; the data is kept, unless its disk was lost";
+
 /// Keeps the phase of volumes, and removes those that are done with.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct VolumeController;
@@ -84,6 +89,7 @@ fn next(state: &State, volume: &PersistentVolume, now: Time) -> Option<Change> {
         return Some(change);
     }
     let phase = phase(state, volume);
+    let is_moving = || claim_of(state, volume).is_some_and(PersistentVolumeClaim::is_moving);
     match volume.status.data {
         VolumeData::Erasing if manager.is_some() || volume.replication().is_some() => None,
         // Nobody can erase what is on a node that has left.
@@ -93,26 +99,19 @@ fn next(state: &State, volume: &PersistentVolume, now: Time) -> Option<Change> {
             Some(release_external(state, volume, now))
         }
         _ if is_deleting && phase != VolumePhase::Bound => Some(remove(volume)),
+        _ if phase == VolumePhase::Released && volume.status.message == MOVING && !is_moving() => {
+            let mut volume = volume.clone();
+            GIVEN_UP.clone_into(&mut volume.status.message);
+            Some(status_change(volume))
+        }
         _ if phase == volume.status.phase => {
             let is_new =
                 phase == VolumePhase::Available && volume.status.last_phase_transition_time.is_none();
             (is_new && state.format() >= KUBERNETES_1_36_SINCE)
                 .then(|| in_phase(volume, phase, now, &volume.status.message))
         }
-        _ if phase == VolumePhase::Released
-            && claim_of(state, volume).is_some_and(PersistentVolumeClaim::is_moving) =>
-        {
-            Some(released(
-                volume,
-                now,
-                "its claim gave it up for a move; until that has ended, the only data is here",
-            ))
-        }
-        _ if phase == VolumePhase::Released => Some(released(
-            volume,
-            now,
-            "its claim gave it up or was removed by force, so the data is kept",
-        )),
+        _ if phase == VolumePhase::Released && is_moving() => Some(released(volume, now, MOVING)),
+        _ if phase == VolumePhase::Released => Some(released(volume, now, GIVEN_UP)),
         _ => Some(in_phase(volume, phase, now, "")),
     }
 }

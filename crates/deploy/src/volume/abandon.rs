@@ -24,7 +24,7 @@ pub async fn abandon(ctx: &Context, claim: PersistentVolumeClaim) -> anyhow::Res
     let volume = claim.spec.volume_name.clone();
     let pods = unbind(ctx, claim).await?;
     if !volume.is_empty() {
-        ctx.print(&format!("volume {volume} is released; its data is kept\n"))?;
+        ctx.print(&format!("volume {volume} is released, and not erased\n"))?;
     }
     replace(ctx, &pods).await
 }

@@ -77,6 +77,11 @@ fn a_claim_moves_to_another_class_and_a_move_that_fails_is_undone() {
     fs::create_dir(&disk).unwrap();
     cluster.ok(&[&moving[..], &["--class=disk"]].concat());
     assert_eq!(sh(&cluster, "db-0", "cat /data/day").stdout, "monday\ntuesday\n");
+    shows(
+        &cluster,
+        &["volume", "ls"],
+        &format!("pv/{old}: its claim gave it up or"),
+    );
     assert!(
         cluster
             .ok(&[&moving[..], &["--class=disk"]].concat())

@@ -44,7 +44,7 @@ fn only_a_properly_deleted_claim_erases_data() {
     store.check(&expect![[r#"
         claim in-use: Bound 1Gi a it is deleted once pod in-use is gone
         volume of retained: its claim was deleted; the data is kept (Retain)
-        volume of forced: its claim gave it up or was removed by force, so the data is kept
+        volume of forced: its claim gave it up or was removed by force; the data is kept, unless its disk was lost
         pod in-use: a
         erased deleted
     "#]]);
@@ -71,7 +71,7 @@ fn the_claim_of_a_removed_node_waits_for_a_person() {
     });
     store.check(&expect![[r#"
         claim data: Bound 1Gi b
-        volume of data: its claim gave it up or was removed by force, so the data is kept
+        volume of data: its claim gave it up or was removed by force; the data is kept, unless its disk was lost
         pod data: b
     "#]]);
 }
