@@ -12,7 +12,7 @@ use skep_deploy_compose::{Stack, Upload};
 use skep_proto::{ApplyRequest, Validation, WriteResponse, WriteResult};
 
 use super::{
-    Survey,
+    Survey, ingresses,
     inventory::{self, CONTENT, Item, NETWORK, STORAGE, WORKLOADS},
     options::DeployOptions,
     plan::{self, Step},
@@ -245,10 +245,11 @@ impl Deploy<'_> {
         for orphan in pruned.iter().filter(|_| !self.options.dry_run) {
             orphan.gone(self.ctx).await?;
         }
-        for item in plan::unused_network(self.stack, wanted, live, &kept) {
+        let unused = plan::unused_network(self.stack, wanted, live, &kept);
+        for item in &unused {
             self.delete(item).await?;
         }
-        Ok(())
+        ingresses::warn(self.ctx, self.stack, (wanted, &unused), live).await
     }
 
     /// Deletes the old secrets and configs that no pod, workload or stored revision names any more.

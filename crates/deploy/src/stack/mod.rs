@@ -9,6 +9,7 @@ mod duplicates;
 mod earlier;
 mod former;
 mod images;
+mod ingresses;
 pub mod inventory;
 mod local_images;
 mod local_node;

@@ -13,6 +13,13 @@ services:
   setup: {image: WEB, entrypoint: [busybox, test, '$VERSION', '=', '2']}
 ";
 
+const INGRESS: &str = "
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata: {name: front, namespace: shop}
+spec: {defaultBackend: {service: {name: web-published, port: {number: 8000}}}}
+";
+
 #[test]
 fn a_project_is_operated_from_its_directory() {
     let cluster = &Cluster::start_on(Engine::own("days", 68));
@@ -35,6 +42,7 @@ fn a_project_is_operated_from_its_directory() {
     assert_eq!(get(cluster, &format!("http://{}/version", address.trim())), "v1");
     ended_services_are_judged(shop);
     unclear_words_change_nothing(shop);
+    an_ingress_that_loses_its_backend_is_named(shop);
 }
 
 fn ended_services_are_judged(shop: Project<'_>) {
@@ -72,4 +80,24 @@ fn unclear_words_change_nothing(shop: Project<'_>) {
         assert_refused(&shop.run(line, "2"), refusal);
     }
     assert_eq!(shop.ok("-p shop ps -q web db").stdout, before);
+}
+
+fn an_ingress_that_loses_its_backend_is_named(shop: Project<'_>) {
+    shop.cluster.apply(INGRESS);
+    let warnings = |ports: &str, line: &str| {
+        let text = FILE.replace("WEB", WEB_V1).replace("'8000:8080'", ports);
+        fs::write(shop.cluster.path("shop/compose.yaml"), text).unwrap();
+        let stderr = shop.ok(line).stderr;
+        String::from_iter(stderr.lines().filter(|line| line.contains("ingress/front")))
+    };
+    assert_eq!(warnings("'8000:8080', '8001:8080'", "up"), "");
+    assert_eq!(warnings("", "up db --no-deps"), "");
+    assert_contains(
+        &warnings("", "up --dry-run"),
+        "leads to service/web-published, which",
+    );
+    assert_contains(
+        &warnings("'8001:8080'", "up"),
+        "leads to port 8000 of service/web-published",
+    );
 }
