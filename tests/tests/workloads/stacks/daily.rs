@@ -91,7 +91,7 @@ fn an_ingress_that_loses_its_backend_is_named(shop: Project<'_>) {
         String::from_iter(stderr.lines().filter(|line| line.contains("ingress/front")))
     };
     assert_eq!(warnings("'8000:8080', '8001:8080'", "up"), "");
-    assert_eq!(warnings("", "up db --no-deps"), "");
+    assert_eq!(warnings("", "up setup --no-deps"), "");
     assert_contains(
         &warnings("", "up --dry-run"),
         "leads to service/web-published, which",
