@@ -2,7 +2,7 @@
 
 use std::{
     fs,
-    path::{Path, PathBuf},
+    path::Path,
     process::{Command, Output, Stdio},
     time::Duration,
 };
@@ -16,6 +16,8 @@ const SOON: Duration = Duration::from_secs(90);
 /// Where all clients are, and the ACME server with them.
 const OUTSIDE: &str = "192.168.99.254";
 
+const PEBBLE_PROGRAMS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../target/pebble/bin");
+
 const DAY: i64 = 24 * 3600;
 
 /// Pebble, the ACME server for tests, and a DNS server that has every name lead to the cluster.
@@ -26,7 +28,6 @@ struct Pebble {
 impl Pebble {
     /// Starts it outside of the cluster, with this certificate of its own.
     fn start(lan: &Lan, directory: &Path, certificate: &Path, key: &Path, cluster: &str) -> Self {
-        let programs = programs();
         let config = json!({ "pebble": {
             "listenAddress": "0.0.0.0:14000", "managementListenAddress": "127.0.0.1:15000",
             "certificate": certificate, "privateKey": key, "httpPort": 80, "tlsPort": 443,
@@ -34,14 +35,14 @@ impl Pebble {
         let file = directory.join("pebble.json");
         fs::write(&file, config.to_string()).expect("the directory takes files");
         let start = |program: &str, args: &[&str]| {
-            let mut command = lan.command(&programs.join(program));
+            let mut command = lan.command(&Path::new(PEBBLE_PROGRAMS).join(program));
             let log = fs::File::create(directory.join(program)).expect("the directory takes files");
             command
                 .args(args)
                 .env("PEBBLE_VA_NOSLEEP", "1")
                 .stdin(Stdio::null());
             command.stdout(log.try_clone().expect("a log")).stderr(log);
-            Background(command.spawn().expect("it was fetched"))
+            Background(command.spawn().expect("`scripts/install pebble` has run"))
         };
         let names = [
             "-defaultIPv4",
@@ -71,20 +72,6 @@ impl Pebble {
             ],
         }
     }
-}
-
-/// The directory with pebble's programs, fetched once.
-fn programs() -> PathBuf {
-    let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join("pebble");
-    if !directory.join("bin/pebble").exists() {
-        let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("package");
-        let fetched = Command::new(script).arg(&directory).arg("pebble").status();
-        assert!(
-            fetched.expect("bash is installed").success(),
-            "pebble could not be fetched"
-        );
-    }
-    directory.join("bin")
 }
 
 fn curl(lan: &Lan, args: &[&str]) -> Output {
