@@ -24,6 +24,11 @@ pub(crate) fn server_socket(data_dir: &Path) -> anyhow::Result<PathBuf> {
         ),
         _ => {}
     }
+    if data_dir.join("server/LOCK").exists() {
+        bail!(
+            "no cluster is configured, and this machine's server is stopped: start it, or name another with --server"
+        );
+    }
     // The sockets of `skep agent`, and of a `skep up` that has joined as a node.
     let agents = ["agent.sock", "agent/agent.sock"];
     if agents.iter().any(|name| data_dir.join(name).exists()) {
@@ -42,9 +47,9 @@ mod tests {
 
     fn found(files: &[&str]) -> String {
         let data = tempfile::tempdir().unwrap();
-        fs::create_dir(data.path().join("agent")).unwrap();
-        for file in files {
-            fs::write(data.path().join(file), "").unwrap();
+        for file in files.iter().map(|file| data.path().join(file)) {
+            fs::create_dir_all(file.parent().unwrap()).unwrap();
+            fs::write(file, "").unwrap();
         }
         match server_socket(data.path()) {
             Ok(socket) => socket.strip_prefix(data.path()).unwrap().display().to_string(),
@@ -58,5 +63,11 @@ mod tests {
         assert!(found(&["agent.sock"]).contains("run the command on a server"));
         assert!(found(&["agent/agent.sock"]).contains("run the command on a server"));
         assert_eq!(found(&["agent/agent.sock", "skep.sock"]), "skep.sock");
+    }
+
+    #[test]
+    fn a_stopped_server_is_not_taken_for_a_node() {
+        assert!(found(&["agent/agent.sock", "server/LOCK"]).contains("server is stopped"));
+        assert_eq!(found(&["server/LOCK", "skep.sock"]), "skep.sock");
     }
 }
