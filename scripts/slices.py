@@ -79,7 +79,7 @@ def machines() -> list[Slice]:
         story("machine-tpm", "./dev machine tpm-seal tpm-boot tpm-lost", 10, "emulator tpm"),
         story("machine-firewalls", "./dev machine firewalls", 20, "emulator-firewalls"),
         Slice("machine-install", "./dev machine install", 20, "scripts/install emulator && ./dev package amd64", 90, limit_factor=2),
-        Slice("machine-arm64", "./dev machine arm64", 20, "scripts/install emulator-arm64 && ./dev package arm64", 90),
+        Slice("machine-arm64", "./dev machine arm64", 20, "scripts/install emulator-arm64 && ./dev package arm64", 90, limit_factor=2),
     ]
 
 

@@ -1,5 +1,8 @@
 # shellcheck shell=bash disable=SC1091
 # The static program on an ARM machine, installed from a bundle. The gate and the holder of a pod's namespaces have their own machine code for it.
+# seconds: 1800
+# before: for n in 1 2; do { cat skep; echo $n; } >packaged-$n; packaging/deb packaged-$n arm64 $n skep-$n.deb; done
+# before: packaging/image skep arm64 1 image.tar.gz
 . /story/lib.sh
 cd /root || exit
 make_image
@@ -38,3 +41,5 @@ is_explained() { [[ $(skep get pod typo -o jsonpath='{.status}') == *no-such-com
 eventually is_explained
 skep delete pod web --timeout=120s || fail "the pod does not end"
 say "a missing command is named, and a pod ends; skep holds $(($(ps -o rss= -p "$(main_pid)") / 1024)) MiB"
+
+try_packages client

@@ -66,3 +66,25 @@ runs_program() {
     cmp --silent "$1" "/proc/$pid/exe" && return
   done
 }
+
+# The Debian packages in /story take over the running service, in which the workload $1 must keep answering. Then the image runs a server.
+try_packages() {
+  local before version
+  before=$(docker ps -q | sort)
+  for version in 1 2; do
+    dpkg --install "/story/skep-$version.deb"
+    [ "$version" = 2 ] || /usr/bin/skep install up
+    eventually runs_program "/story/packaged-$version"
+    eventually skep exec "$1" -- echo
+  done
+  ls /usr/share/{man/man1/skep.1.gz,bash-completion/completions/skep,zsh/vendor-completions/_skep} || fail "the package lacks its docs"
+  dpkg --remove skep
+  systemctl --quiet is-active skep && fail "the service has outlived its package"
+  [ "$(docker ps -q | sort)" = "$before" ] || fail "the packages have touched containers"
+  say "installed, upgraded and removed as a package; the containers are the same"
+
+  docker load -qi /story/image.tar.gz
+  docker run -d --name skep -p 7443:7443 skep:1 server --init --name a --advertise 172.17.0.1
+  eventually docker exec skep skep token create --role agent
+  say "a server runs in the container image"
+}
