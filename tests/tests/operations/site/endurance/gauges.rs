@@ -64,12 +64,27 @@ impl Gauge {
         value
     }
 
-    /// The level in each quarter of the readings: the peak of a size, and the base of a count.
+    /// The level in each quarter of the readings: the peak of a size, and the median of a count. A drain moves pods, and with
+    /// them the counts of two machines for one round, and in a short run not every quarter has one.
     pub(super) fn levels(&self, readings: &[u64]) -> [u64; 4] {
+        assert!(readings.len() >= 4, "fewer than four rounds: raise SKEP_MINUTES");
         [0, 1, 2, 3].map(|quarter| {
-            let part = readings[quarter * readings.len() / 4..(quarter + 1) * readings.len() / 4].iter();
-            let level = if self.fills_up { part.max() } else { part.min() };
-            *level.expect("at least four rounds: raise SKEP_MINUTES")
+            let mut part =
+                readings[quarter * readings.len() / 4..(quarter + 1) * readings.len() / 4].to_vec();
+            part.sort_unstable();
+            let last = part.len() - 1;
+            part[if self.fills_up { last } else { last / 2 }]
         })
     }
+}
+
+#[test]
+fn a_leak_raises_the_level_of_a_count_and_a_drain_does_not() {
+    let files = count("open files", "", 8);
+    let mut readings = [105; 15];
+    readings[9] = 93;
+    readings[14] = 117;
+    assert_eq!(files.levels(&readings), [105; 4]);
+    let leaking = Vec::from_iter((0..15).map(|round| 105 + 3 * round));
+    assert_eq!(files.levels(&leaking), [108, 117, 129, 141]);
 }
