@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC1091
-# Storage that needs a full kernel: project quotas, NFS, and a loop file that grows while it is mounted.
+# Storage that needs a full kernel: project quotas, NFS, a loop file that grows while it is mounted, and a rate for buffered writes.
 . /story/lib.sh
 make_image
 mkdir -p /disk /export
@@ -22,6 +22,7 @@ YAML
 }
 claim quota skep.io/local 'path: /disk'
 claim loop skep.io/local 'limit: loop'
+claim slow skep.io/local 'limit: loop, throughput: 1Mi'
 claim nfs skep.io/nfs 'server: 127.0.0.1, share: /export'
 skep apply -f - <<'YAML'
 apiVersion: v1
@@ -36,11 +37,13 @@ spec:
     volumeMounts:
     - { name: quota, mountPath: /quota }
     - { name: loop, mountPath: /loop }
+    - { name: slow, mountPath: /slow }
     - { name: nfs, mountPath: /nfs }
     - { name: export, mountPath: /export }
   volumes:
   - { name: quota, persistentVolumeClaim: { claimName: quota } }
   - { name: loop, persistentVolumeClaim: { claimName: loop } }
+  - { name: slow, persistentVolumeClaim: { claimName: slow } }
   - { name: nfs, persistentVolumeClaim: { claimName: nfs } }
   - { name: export, nfs: { server: 127.0.0.1, path: /export, readOnly: true } }
 YAML
@@ -56,6 +59,17 @@ done
 skep volume usage | tee /tmp/usage
 grep -q 'project quota' /tmp/usage || fail "the quota is not reported"
 
+# Prints the milliseconds that 10 MiB take through the page cache.
+time_write() {
+  skep exec writer -- sh -ec "cat /proc/uptime; busybox dd if=/dev/zero of=/$1/rate bs=1M count=10 conv=fsync; cat /proc/uptime" |
+    awk 'NR == 2 { print int(1000 * ($1 - start)) } { start = $1 }'
+}
+limited=$(time_write slow)
+free=$(time_write loop)
+say "10 MiB take $limited ms at 1 MiB/s, and $free ms without a limit"
+[ "$limited" -ge 8000 ] || fail "buffered writes escape the limit"
+[ "$free" -lt 8000 ] || fail "a volume without a limit is slow too"
+
 skep exec writer -- sh -c 'echo shared >/nfs/word'
 [ "$(skep exec writer -- sh -c 'cat /export/pvc-*/data/word')" = shared ] || fail "the file is not in the export"
 skep exec writer -- sh -c 'echo no >/export/word' && fail "a read-only export took a file"
@@ -68,6 +82,6 @@ eventually sh -c "skep describe pvc missing | grep -q 'mount failed.*not-exporte
 skep volume ls
 
 skep delete pod writer
-skep delete pvc quota loop nfs copy
+skep delete pvc quota loop slow nfs copy
 eventually sh -c '! ls -A /export /disk /var/lib/skep/agent/volumes | grep -q pvc-'
 say "sizes were enforced and grew, NFS was shared, and everything was erased"
