@@ -11,6 +11,8 @@ released versions accept it:
     - "command: echo (a)"
     - "ulimits: many"
     - "scale: 2, container_name: one"
+    - "scale: 0, deploy: {replicas: 4}"
+    - "secrets: [{source: ''}]"
     - "cpus: 1, deploy: {resources: {limits: {cpus: 2}}}"
 a name in capitals:
   differs: skep makes a valid name of it, where Compose refuses it
@@ -25,6 +27,10 @@ mistakes that Compose leaves to the engine:
 keys that are printed as written:
   differs: skep does not honour them
   web: ["blkio_config: {device_read_bps: [{path: /dev/a, rate: 1m}]}"]
+a ulimit of zero:
+  differs: Compose prints it in YAML but loses it in JSON, and skep prints it in both
+  web:
+    - "ulimits: {core: {soft: 0, hard: 0}, nofile: {soft: 0, hard: 2}}"
 no services:
   differs: there is nothing to deploy
   files: {compose.yaml: "services: {}"}
@@ -140,6 +146,14 @@ COMPOSE_FILE names a missing file:
   refused:
   web: ""
   env: {COMPOSE_FILE: none.yaml}
+
+# Zeros
+
+zeros that are kept, and those that stand for the default:
+  web:
+    - "shm_size: 0, cpus: 0, mem_limit: 0, stop_grace_period: 0s"
+    - "volumes: [{type: tmpfs, target: /a, tmpfs: {size: 0}}]"
+    - "deploy: {update_config: {parallelism: 0, delay: 0s, monitor: 0s, max_failure_ratio: 0}}"
 
 # Spellings of other tools
 

@@ -155,7 +155,7 @@ impl Project {
     }
 
     fn secret(&self, grant: &Node) -> String {
-        let id = grant["target"].or(&grant["source"]).str();
+        let id = grant["target"].filled().unwrap_or(grant["source"].str());
         let secret = &self.root["secrets"][grant["source"].str()];
         match secret["environment"].text() {
             Some(variable) => format!("id={id},env={variable}"),

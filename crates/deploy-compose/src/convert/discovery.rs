@@ -113,7 +113,7 @@ impl<'a> Converter<'a> {
         let project = self.project.name();
         let mut more = BTreeSet::new();
         for holder in &name.holders {
-            if holder.name == object && !holder.node["container_name"].is_set() {
+            if holder.name == object && holder.node["container_name"].filled().is_none() {
                 more.extend(['-', '_'].map(|joint| format!("{project}{joint}{}{joint}", holder.key)));
             }
             for key in networks::keys(holder) {

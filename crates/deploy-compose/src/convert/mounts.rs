@@ -66,7 +66,10 @@ impl<'a> Converter<'a> {
             ("configs", Kind::ConfigMap, "/"),
         ] {
             for grant in node[key].items() {
-                let target = files::join(directory, grant["target"].or(&grant["source"]).str());
+                let target = files::join(
+                    directory,
+                    grant["target"].filled().unwrap_or(grant["source"].str()),
+                );
                 if let Some(mount) = self.granted(service, kind, grant) {
                     self.add_mount(&mut mounts, &grant.at, &target, mount);
                 }

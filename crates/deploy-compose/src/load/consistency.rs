@@ -38,6 +38,7 @@ impl Project {
             for (what, name, at) in references(service) {
                 self.check_reference(what, name, at, report);
             }
+            warn_of_ignored(service, report);
         }
     }
 
@@ -114,6 +115,28 @@ impl<'a> Search<'a, '_> {
         self.path.pop();
         self.done.insert(key);
         self.ordered.push(key);
+    }
+}
+
+/// Compose refuses these, but released versions have accepted them.
+fn warn_of_ignored(service: &Node, report: &mut Report) {
+    let scale = &service["scale"];
+    let counts = scale.number().zip(service["deploy"]["replicas"].number());
+    if counts.is_some_and(|(scale, replicas)| scale != replicas) {
+        report.warn(
+            &scale.at,
+            "ignored, as `deploy.replicas` differs: keep one of them",
+        );
+    }
+    let grants = service["secrets"]
+        .items()
+        .iter()
+        .chain(service["configs"].items());
+    for grant in grants.filter(|grant| grant["source"].filled().is_none()) {
+        report.warn(
+            &grant.at,
+            "ignored, as `source` is empty: write a name, or remove the entry",
+        );
     }
 }
 

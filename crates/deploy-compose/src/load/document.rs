@@ -96,7 +96,7 @@ fn complete_service(service: &mut Json, node: &Node) {
         service["pull_policy"] = "missing".into();
     }
     if let Some(scale) = node["scale"].number().filter(|_| node["deploy"].is_set()) {
-        service["deploy"]["replicas"] = scale.into();
+        set_default(&mut service["deploy"], "replicas", scale.into());
     }
     complete_dependencies(service, node);
     complete_mounts(service);

@@ -17,6 +17,7 @@ mod schema;
 mod short;
 mod words;
 mod yaml;
+mod zeros;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -130,6 +131,7 @@ pub fn load_only(
     loader.only = only.cloned();
     let mut project = loader.merged(input)?;
     project.disabled = loader.finish(&mut project.root);
+    zeros::remove(&mut project.root, schema::FILE);
     let file = Location::of_file(input.sources.first().map_or("", |source| &source.name));
     match project.root["services"].keys().count() {
         0 if project.disabled.is_empty() => {

@@ -198,7 +198,7 @@ const SERVICE: Shape = Record(&[
     ("blkio_config credential_spec provider models", Any),
 ]);
 
-const ULIMITS: Shape = Ignored(&Named(&Either(&Whole, &Record(&[("soft hard", Whole)]))));
+const ULIMITS: Shape = Ignored(&Named(&Either(&Whole, &Record(&[("soft hard", Kept(&Whole))]))));
 
 const HOST_DEVICE: Shape = Record(&[("source target permissions", Text)]);
 

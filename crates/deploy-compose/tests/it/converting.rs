@@ -32,6 +32,27 @@ fn the_merged_file_gives_the_same_objects() {
 }
 
 #[test]
+fn a_zero_in_a_later_file_brings_back_the_default() {
+    let later = "services: {web: {shm_size: 0, deploy: {update_config: {monitor: 0s}}}}";
+    let overridden = web("shm_size: 1g, deploy: {update_config: {failure_action: rollback, monitor: 1m}}");
+    assert_eq!(
+        overridden.source("later.yaml", later).objects(),
+        web("deploy: {update_config: {failure_action: rollback}}").objects()
+    );
+}
+
+#[test]
+fn an_overruled_scale_and_an_empty_source_get_a_warning() {
+    for (keys, warning) in [
+        ("scale: 0, deploy: {replicas: 4}", "`deploy.replicas` differs"),
+        ("secrets: [{source: ''}]", "`source` is empty"),
+    ] {
+        assert!(web(keys).report().contains(warning), "{keys}");
+    }
+    assert_eq!(web("scale: 4, deploy: {replicas: 4}").report(), "");
+}
+
+#[test]
 fn the_kind_of_workload_follows_from_the_service() {
     for (keys, kind) in [
         ("restart: on-failure", "Deployment"),
