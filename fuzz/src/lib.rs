@@ -103,8 +103,8 @@ fn is_for_either(document: &Value) -> bool {
     let mut services = document["services"].as_object().into_iter().flatten();
     services.any(|(_, service)| {
         let deploy = service["deploy"].as_object();
-        deploy
-            .is_some_and(|deploy| !service["scale"].is_null() || deploy.keys().all(|key| key == "resources"))
+        let is_common = |key: &String| key == "resources" || key == "replicas";
+        deploy.is_some_and(|deploy| !service["scale"].is_null() || deploy.keys().all(is_common))
     })
 }
 

@@ -1,0 +1,1 @@
+services: {a: {image: a, deploy: {replicas: 2, placement: }}}
