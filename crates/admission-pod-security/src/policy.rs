@@ -1,5 +1,6 @@
 //! [`Policy`]: the standards of a namespace, from its labels and the cluster's configuration.
 
+use skep_api::marks::HARDEN;
 use skep_api::{
     Namespace, ObjectKey, PodSecurityConfiguration, PodSecurityConfigurationSpec, SecurityLevel,
     SecurityVersion, StringMap,
@@ -9,8 +10,6 @@ use skep_state::State;
 use crate::{Standard, strict};
 
 const PREFIX: &str = "pod-security.kubernetes.io/";
-const HARDEN: &str = "skep.io/harden";
-
 /// The standard of each mode. The default allows everything.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Policy {

@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 
 use skep_api::{
     AcmeRfc2136, AddressRange, ApplicationSource, FieldError, Namespace, Object, ObjectKey, Reason, Service,
-    StringMap, names,
+    StringMap, marks, names, stack::LabelReader,
 };
 use skep_state::State;
 
@@ -34,6 +34,8 @@ pub enum Setting {
     Networks,
     /// The interfaces of nodes on whose networks pods may have an interface.
     Interfaces,
+    /// The programs of the nodes that the labels of containers may instruct.
+    Labels,
 }
 
 /// The grants of a namespace.
@@ -41,7 +43,7 @@ pub enum Setting {
 pub struct Grants<'a>(Option<&'a StringMap>);
 
 impl Setting {
-    const EACH: [Self; 10] = [
+    const EACH: [Self; 11] = [
         Self::Ports,
         Self::Addresses,
         Self::Hosts,
@@ -52,21 +54,23 @@ impl Setting {
         Self::Sources,
         Self::Networks,
         Self::Interfaces,
+        Self::Labels,
     ];
 
     /// The annotation of a namespace that grants the privilege.
     pub const fn annotation(self) -> &'static str {
         match self {
-            Self::Ports => "skep.io/allow-ports",
-            Self::Addresses => "skep.io/allow-addresses",
-            Self::Hosts => "skep.io/allow-hosts",
-            Self::Ca => "skep.io/allow-ca",
-            Self::AcmeServers => "skep.io/allow-acme-servers",
-            Self::NameServers => "skep.io/allow-name-servers",
-            Self::Backends => "skep.io/allow-backends",
-            Self::Sources => "skep.io/allow-sources",
-            Self::Networks => skep_api::stack::ALLOW_NETWORKS,
-            Self::Interfaces => "skep.io/allow-interfaces",
+            Self::Ports => marks::ALLOW_PORTS,
+            Self::Addresses => marks::ALLOW_ADDRESSES,
+            Self::Hosts => marks::ALLOW_HOSTS,
+            Self::Ca => marks::ALLOW_CA,
+            Self::AcmeServers => marks::ALLOW_ACME_SERVERS,
+            Self::NameServers => marks::ALLOW_NAME_SERVERS,
+            Self::Backends => marks::ALLOW_BACKENDS,
+            Self::Sources => marks::ALLOW_SOURCES,
+            Self::Networks => marks::ALLOW_NETWORKS,
+            Self::Interfaces => marks::ALLOW_INTERFACES,
+            Self::Labels => marks::ALLOW_LABELS,
         }
     }
 
@@ -79,7 +83,12 @@ impl Setting {
             }
             Self::Hosts | Self::Backends => Some(entry.starts_with("*.") && value.ends_with(&entry[1..])),
             Self::Sources => Some(ApplicationSource::is_allowed_by(entry, value)),
-            Self::Ca | Self::AcmeServers | Self::NameServers | Self::Networks | Self::Interfaces => None,
+            Self::Ca
+            | Self::AcmeServers
+            | Self::NameServers
+            | Self::Networks
+            | Self::Interfaces
+            | Self::Labels => None,
         };
         entry == ALL || entry == value || is_within() == Some(true)
     }
@@ -105,6 +114,10 @@ impl Setting {
             ),
             Self::Networks => (names::label_value(entry).is_none(), "proxy or shop_default"),
             Self::Interfaces => (names::label_value(entry).is_none(), "eth1 or eth1.20"),
+            Self::Labels => (
+                LabelReader::ALL.iter().any(|reader| reader.name == entry),
+                "traefik or caddy",
+            ),
             Self::NameServers => (is_name_server(entry), "ns1.example.com or 192.0.2.1:53"),
         };
         (!is_valid && entry != ALL).then_some(example)
@@ -133,12 +146,8 @@ impl<'a> Grants<'a> {
     }
 }
 
-/// Refuses new grants that are invalid, or whose author may create the namespace but not administer it.
-pub(crate) fn check(
-    is_administrator: bool,
-    live: Option<&Object>,
-    namespace: &Namespace,
-) -> Result<Vec<String>, Vec<FieldError>> {
+/// Refuses new grants that are invalid. [`crate::marks`] has checked their author.
+pub(crate) fn check(live: Option<&Object>, namespace: &Namespace) -> Result<Vec<String>, Vec<FieldError>> {
     let old = Grants(live.map(|live| &live.meta().annotations));
     let new = Grants(Some(&namespace.metadata.annotations));
     let changed = Setting::EACH
@@ -146,10 +155,6 @@ pub(crate) fn check(
         .filter(|setting| !new.entries(*setting).eq(old.entries(*setting)));
     let error = |setting: Setting| {
         let field = format!("metadata.annotations[{}]", setting.annotation());
-        if !is_administrator {
-            let message = "only those who may patch namespaces throughout the cluster may set it";
-            return Some(FieldError::new(field, Reason::Forbidden, message));
-        }
         let (entry, example) = new
             .entries(setting)
             .find_map(|entry| Some((entry, setting.example(entry)?)))?;

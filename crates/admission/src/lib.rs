@@ -9,6 +9,7 @@ pub mod gateway;
 pub mod grants;
 pub mod image_policies;
 pub mod load_balancer;
+pub mod marks;
 pub mod older_agents;
 pub mod owners;
 pub mod plugins;

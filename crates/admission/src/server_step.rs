@@ -3,6 +3,8 @@
 /// A step that needs I/O, the clock, or the request: its author, its subresource or the stored object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ServerStep {
+    /// Keeps the marks that the author may not write as they are stored. It precedes the webhooks, which are the administrator's.
+    Marks,
     /// Runs the mutating admission policies and webhooks, which see a new object with its defaults.
     MutatingAdmissionWebhook,
     /// Records the field managers, as they were before the webhooks' changes.

@@ -15,6 +15,7 @@ use crate::{
 ///
 /// A step has the name of kube-apiserver's plugin, if there is one. `Plugin/part` is a part that runs at another position.
 pub static STEPS: &[Step] = &[
+    Step::Server(ServerStep::Marks),
     Step::Server(ServerStep::MutatingAdmissionWebhook),
     Step::Server(ServerStep::ManagedFields),
     Step::Server(ServerStep::MutualTls),
@@ -81,6 +82,7 @@ mod tests {
     fn steps_keep_their_order() {
         let names: Vec<String> = STEPS.iter().map(ToString::to_string).collect();
         expect![[r#"
+            Marks
             MutatingAdmissionWebhook
             ManagedFields
             MutualTls

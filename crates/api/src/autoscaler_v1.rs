@@ -2,8 +2,7 @@
 
 use serde_json::{Map, Value, json};
 
-/// Carries the fields of the spec that v1 lacks, so that an update through v1 keeps them. Never stored.
-const CARRIED: &str = "skep.io/autoscaling-v2";
+use crate::marks::AUTOSCALING_V2;
 
 const TARGET: &str = "targetCPUUtilizationPercentage";
 
@@ -38,7 +37,7 @@ pub fn to_client(document: &mut Value) {
     spec.extend(target.map(|target| (TARGET.to_owned(), target.clone())));
     if !behavior.is_null() || list(&metrics).len() > usize::from(target.is_some()) {
         let carried = json!({"metrics": metrics, "behavior": behavior});
-        document["metadata"]["annotations"][CARRIED] = carried.to_string().into();
+        document["metadata"]["annotations"][AUTOSCALING_V2] = carried.to_string().into();
     }
 }
 
@@ -49,7 +48,7 @@ pub fn from_client(document: &mut Value) {
     };
     fields.insert("apiVersion".to_owned(), "autoscaling/v2".into());
     let carried =
-        mapping(document, "/metadata/annotations").and_then(|annotations| annotations.remove(CARRIED));
+        mapping(document, "/metadata/annotations").and_then(|annotations| annotations.remove(AUTOSCALING_V2));
     let carried: Value = carried
         .and_then(|text| serde_json::from_str(text.as_str()?).ok())
         .unwrap_or_default();

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, de::DeserializeOwned};
 use sha2::{Digest, Sha256};
 
+use crate::marks;
 use crate::{CsiVolumeSource, Kind, Object, ObjectKey};
 
 /// The first format in which nodes report CSI drivers, and which has VolumeSnapshotContent.
@@ -116,7 +117,7 @@ impl DriverSpec {
 
 impl<'a> Attachment<'a> {
     /// Annotation of the attachments that skep manages: the [unique name](CsiVolumeSource::unique_name) of the volume.
-    pub const VOLUME: &'static str = "skep.io/volume";
+    pub const VOLUME: &'static str = marks::ATTACHED_VOLUME;
 
     /// `None` for other kinds.
     pub fn of(object: &'a Object) -> Option<Self> {

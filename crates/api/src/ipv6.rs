@@ -6,6 +6,7 @@ use std::{
     str::FromStr,
 };
 
+use crate::marks;
 use crate::{AddressType, Cidr, IpFamily, Namespace, ObjectKey, Pod, PodStatus, Service};
 
 /// The first 96 bits of the IPv6 addresses of pods and Services. The other 32 are an address of the cluster's IPv4 ranges.
@@ -26,7 +27,7 @@ pub struct ParseIpv6PrefixError(String);
 
 impl Ipv6Prefix {
     /// The annotation that switches IPv6 on.
-    pub const ANNOTATION: &str = "skep.io/ipv6-prefix";
+    pub const ANNOTATION: &str = marks::IPV6_PREFIX;
     const LENGTH: u8 = 96;
 
     /// The namespace that has the annotation.
@@ -97,7 +98,7 @@ impl Ipv6Prefix {
 
 impl PrimaryFamily {
     /// The annotation, beside [`Ipv6Prefix::ANNOTATION`], that takes IPv4 from the cluster if it is `true`.
-    pub const ANNOTATION: &str = "skep.io/ipv6-only";
+    pub const ANNOTATION: &str = marks::IPV6_ONLY;
 
     /// Reads the setting from the namespace of [`Ipv6Prefix::key`].
     pub fn of(namespace: Option<&Namespace>) -> Self {

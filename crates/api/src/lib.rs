@@ -34,6 +34,7 @@ mod kind;
 pub mod kinds;
 pub mod kubernetes;
 pub mod labels;
+pub mod marks;
 pub mod merge;
 mod meta;
 pub mod mtls;

@@ -2,13 +2,11 @@
 
 use std::sync::LazyLock;
 
+pub use crate::marks::AWS_ENDPOINT;
 use crate::{
     AwsSource, CustomObject, Kind,
     custom::{Catalog, Definition},
 };
-
-/// Annotation of a store: the URL of AWS in place of the region's. The operator takes that from its environment.
-pub const AWS_ENDPOINT: &str = "skep.io/aws-endpoint";
 
 /// `apiVersion` and `kind`, in the order of the variants.
 const NAMES: [(OperatorKind, &str, &str); 5] = [

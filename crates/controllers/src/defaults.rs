@@ -1,5 +1,6 @@
 //! Objects that every new cluster gets: priority classes, tiers, pools, storage classes and an issuer of certificates. Users may edit and delete them.
 
+pub use skep_api::marks::DEFAULTS as DEFAULTS_ANNOTATION;
 use skep_api::{
     IntOrString, Namespace, NodePool, NodePoolSpec, NodePoolStatus, Object, ObjectKey, ObjectMeta,
     PriorityClass, ReclaimPolicy, StorageClass, StorageDriver, TierDisruptionBudget, TierSpread,
@@ -11,9 +12,6 @@ use crate::certificates::own_issuer;
 
 /// The namespace whose annotation records the installed defaults.
 pub const SYSTEM_NAMESPACE: &str = "kube-system";
-
-/// The annotation of [`SYSTEM_NAMESPACE`] with the latest installed version of the defaults.
-pub const DEFAULTS_ANNOTATION: &str = "skep.io/defaults";
 
 /// The version of the defaults below, and the format of the state that they need. Whoever adds an object adds a version and gives the
 /// object that one.

@@ -2,15 +2,13 @@
 
 use std::time::Duration;
 
+use skep_api::marks::FAILURES;
 use skep_api::{Condition, Pod, Time};
 
 use crate::{
     node::is_taken_for_lost,
     pods::{counts_differently, fails_differently},
 };
-
-/// Pod annotation: how many pods before this one have failed in a row.
-const FAILURES: &str = "skep.io/failures";
 
 /// Delay after the first failure; it doubles with each further one.
 const DELAY_FIRST: Duration = Duration::from_secs(1);

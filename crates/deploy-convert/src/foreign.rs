@@ -2,12 +2,11 @@
 
 use serde_json::Value;
 
+pub(crate) use skep_api::marks::CONVERTED_FROM as FORMER_KIND;
+
 use crate::json::text;
 
 pub(crate) const API_VERSION: &str = "skep.io/v1";
-
-/// Has Flux's kind, so that a patch for all HelmReleases still leaves the Kustomizations alone.
-pub(crate) const FORMER_KIND: &str = "skep.io/converted-from";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Foreign {

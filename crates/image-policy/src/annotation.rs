@@ -3,11 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use skep_api::ObjectMeta;
+use skep_api::marks::IMAGE_SIGNATURES;
 use skep_image_registry::Digest;
 
 use crate::Signature;
-
-const ANNOTATION: &str = "skep.io/image-signatures";
 
 /// Bounds the verifications that a forged annotation can cause.
 const PER_DIGEST_MAX: usize = 16;
@@ -21,7 +20,7 @@ impl Signatures {
     pub fn read(meta: &ObjectMeta, digest: Digest) -> Vec<Signature> {
         let text = meta
             .annotations
-            .get(ANNOTATION)
+            .get(IMAGE_SIGNATURES)
             .filter(|text| text.contains(&digest.hex()));
         let mut all = Self(
             text.and_then(|text| serde_json::from_str(text).ok())
@@ -45,10 +44,10 @@ impl Signatures {
     /// Replaces the annotation, or removes it if there are no signatures.
     pub fn write(&self, meta: &mut ObjectMeta) {
         if self.0.is_empty() {
-            meta.annotations.remove(ANNOTATION);
+            meta.annotations.remove(IMAGE_SIGNATURES);
         } else {
             let text = serde_json::to_string(&self.0).expect("digests serialize as strings");
-            meta.annotations.insert(ANNOTATION.to_owned(), text);
+            meta.annotations.insert(IMAGE_SIGNATURES.to_owned(), text);
         }
     }
 }

@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
+use skep_api::marks;
+
 const CONTAINER_LISTS: [&str; 3] = ["containers", "initContainers", "ephemeralContainers"];
 
 /// Operators get the images of their operands in variables with this prefix (a convention of the Operator Framework).
@@ -21,7 +23,7 @@ pub struct NamedImages {
 
 impl NamedImages {
     /// The annotation that lists further images of an object, separated by commas or white space.
-    pub const ANNOTATION: &str = "skep.io/images";
+    pub const ANNOTATION: &str = marks::IMAGES;
 
     /// Adds the images in the value of [`Self::ANNOTATION`].
     pub fn declare(&mut self, list: &str) {

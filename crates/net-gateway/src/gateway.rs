@@ -128,7 +128,7 @@ impl<'a> Gateway<'a> {
             uid: meta.uid.clone(),
             access_log: meta
                 .annotations
-                .get("skep.io/access-log")
+                .get(skep_api::marks::ACCESS_LOG)
                 .is_some_and(|value| value == "true"),
             client_certificate: self.client_certificate(state).and_then(Result::ok),
             listeners: listeners

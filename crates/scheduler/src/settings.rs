@@ -29,7 +29,7 @@ impl Default for SchedulerSettings {
     fn default() -> Self {
         Self {
             scoring: Scoring::Spread,
-            pool_label: "skep.io/pool".to_owned(),
+            pool_label: skep_api::marks::POOL.to_owned(),
             pools: BTreeMap::new(),
         }
     }

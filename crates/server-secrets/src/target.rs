@@ -2,15 +2,13 @@
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use skep_access::is_cluster_key;
+pub(crate) use skep_api::marks::ADOPT;
 use skep_api::{
     OPAQUE_SECRET, Object, ObjectMeta, OwnerReference, Secret, SecretTemplate, merge::LAST_APPLIED, validate,
 };
 use skep_state::{Change, State};
 
 use crate::Data;
-
-/// Annotation of an existing Secret: with `true`, the ExternalSecret or SealedSecret of its name may take it over.
-pub(crate) const ADOPT: &str = "skep.io/adopt";
 
 /// Why the Secret is left as it is.
 #[derive(Debug, thiserror::Error)]

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use skep_api::marks::{SIM_RUNS_FOR, SIM_START};
 use skep_api::{
     Condition, ConditionStatus, ContainerState, ContainerStateRunning, ContainerStateTerminated,
     ContainerStatus, Node, NodeCondition, NodeConditionType, Pod, PodPhase, Resource, StorageDriver, Time,
@@ -11,12 +12,6 @@ use skep_controllers::{Lease, is_taken_for_lost};
 use skep_state::{Change, DeleteOptions};
 
 use crate::{NodeGroup, Timing};
-
-/// Pod annotation: the time to start, such as `20s`.
-const START: &str = "sim.skep.io/start";
-
-/// Pod annotation: how long a pod runs before it succeeds; for ever if it is missing.
-const RUNS_FOR: &str = "sim.skep.io/runs-for";
 
 /// An event on a pod's node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -87,11 +82,11 @@ pub(crate) fn next(pod: &Pod, timing: &Timing) -> Option<(PodEvent, Duration)> {
     match pod.status.phase {
         PodPhase::Pending => Some((
             PodEvent::Started,
-            annotated_duration(pod, START).unwrap_or(timing.start.0),
+            annotated_duration(pod, SIM_START).unwrap_or(timing.start.0),
         )),
         // It kept running while its node was unreachable.
         PodPhase::Running if is_taken_for_lost(pod) => Some((PodEvent::Started, Duration::ZERO)),
-        PodPhase::Running => annotated_duration(pod, RUNS_FOR).map(|wait| (PodEvent::Succeeded, wait)),
+        PodPhase::Running => annotated_duration(pod, SIM_RUNS_FOR).map(|wait| (PodEvent::Succeeded, wait)),
         _ => None,
     }
 }
@@ -191,7 +186,7 @@ fn node(group: &NodeGroup, name: String, index: usize, now: Time) -> Node {
     let labels = &mut node.metadata.labels;
     labels.insert("kubernetes.io/hostname".to_owned(), name.clone());
     if !group.pool.is_empty() {
-        labels.insert("skep.io/pool".to_owned(), group.pool.clone());
+        labels.insert(skep_api::marks::POOL.to_owned(), group.pool.clone());
     }
     if let Some(zone) = group.zones.get(index.checked_rem(group.zones.len()).unwrap_or(0)) {
         labels.insert("topology.kubernetes.io/zone".to_owned(), zone.clone());

@@ -13,10 +13,9 @@ use skep_image_registry::{Descriptor, Platform, Reference, Source, fetch_manifes
 use skep_sys::child::{self, Capture};
 use tokio::{fs::OpenOptions, io::AsyncWriteExt, process::Command, task::spawn_blocking, time::Instant};
 
-use crate::programs::{BYTES_MAX, Programs, digest};
+use skep_api::marks::ARCHITECTURE;
 
-/// The annotation by which a bundle distinguishes its programs.
-const ARCHITECTURE: &str = "skep.io/architecture";
+use crate::programs::{BYTES_MAX, Programs, digest};
 
 /// Each report is a write to the cluster's log.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(30);

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+pub use skep_api::marks::SERVER_NAME as SERVER_NAME_ANNOTATION;
 use skep_api::{
     Kind, MachineUpgrade, Node, NodeCondition, NodeConditionType, Time, Upgrade, UpgradeSpec, UpgradeStep,
     well_known,
@@ -10,9 +11,6 @@ use skep_api::{
 /// The instructions for the administrator of a machine that cannot upgrade itself.
 pub const MANUAL_INSTALL: &str =
     "run `tar xf BUNDLE install.sh && sh install.sh BUNDLE` there and restart skep";
-
-/// Names, on a node, the server in the same process. The node is upgraded with that server, and has no turn of its own.
-pub const SERVER_NAME_ANNOTATION: &str = "skep.io/server-name";
 
 const MESSAGE_CHARS_MAX: usize = 300;
 

@@ -3,11 +3,9 @@
 //! Whoever has such a port keeps it. The proxy gets it as soon as the Service is deleted, so a Service that is created again, such
 //! as that of another Ingress controller, has to ask for it.
 
+pub(crate) use skep_api::marks::TAKE_INGRESS_PORTS;
 use skep_api::{Node, Protocol, Service};
 use skep_state::{Claim, State};
-
-/// The annotation by which a Service takes its ports from the proxy.
-pub(crate) const TAKE_INGRESS_PORTS: &str = "skep.io/take-ingress-ports";
 
 pub(crate) fn takes_ingress_ports(service: &Service) -> bool {
     let value = service.metadata.annotations.get(TAKE_INGRESS_PORTS);

@@ -1,4 +1,4 @@
-//! Privileges: what the built-in load balancer, Ingress proxy and issuers give an object beyond its own namespace.
+//! Privileges: what the built-in load balancer, Ingress proxy and issuers, and the programs of the nodes, give an object beyond its own namespace.
 //!
 //! A write may add a privilege if its author is an administrator, or if an annotation of the namespace grants it. An object keeps
 //! the privileges that it has, whoever updates it; [`warnings()`] names those that no annotation covers.
@@ -9,6 +9,7 @@ mod certificates;
 mod gateway;
 mod hosts;
 mod ingress;
+mod labels;
 mod secret_store;
 mod service;
 mod warnings;
@@ -26,8 +27,13 @@ use self::hosts::Hosts;
 pub use self::warnings::warnings;
 use crate::grants::{self, Grants, Setting};
 
-/// The kinds that have privileges, or grant them.
-pub fn kinds() -> [Kind; 9] {
+/// True if the object may have privileges, or grant them.
+pub fn concerns(object: &Object) -> bool {
+    labels::has_options(object) || kinds().contains(&object.kind())
+}
+
+/// The kinds that have privileges, or grant them, besides pods and workloads.
+fn kinds() -> [Kind; 9] {
     let gateway = skep_net_gateway::GatewayKind::Gateway.kind();
     [
         Kind::Service,
@@ -106,7 +112,7 @@ pub fn check(
     new: &Object,
 ) -> Result<Vec<String>, Vec<FieldError>> {
     let mut warnings = match new {
-        Object::Namespace(namespace) => return grants::check(request.is_administrator, live, namespace),
+        Object::Namespace(namespace) => return grants::check(live, namespace),
         Object::Service(service) => {
             service::check_reserved(state, request, live, service).map(|()| Vec::new())?
         }
@@ -187,7 +193,7 @@ fn ungranted(state: &State, hosts: &Hosts<'_>, object: &Object) -> Vec<Privilege
             secret_store::privileges(state, store)
         }
         Object::Custom(_) => gateway::privileges(state, hosts, object),
-        _ => Vec::new(),
+        _ => labels::privileges(state, object),
     };
     let grants = Grants::of(state, &object.meta().namespace);
     privileges.retain(|one| !grants.allows(one.setting, &one.value));

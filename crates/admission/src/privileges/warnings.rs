@@ -7,6 +7,18 @@ use skep_state::State;
 use super::{Hosts, REMEDY, backends, ingress, kinds, service, ungranted};
 use crate::{load_balancer::waits_for_proxy, plugins::ingress::serves};
 
+/// Pods, and the kinds that have a template for them.
+const WITH_PODS: [Kind; 8] = [
+    Kind::Pod,
+    Kind::Deployment,
+    Kind::StatefulSet,
+    Kind::DaemonSet,
+    Kind::ReplicaSet,
+    Kind::ReplicationController,
+    Kind::Job,
+    Kind::CronJob,
+];
+
 /// The reasons of agents' events about a Service and a program of their machine, with their meaning.
 const PORT_CONFLICTS: [(&str, &str); 2] = [
     ("MachinePortTaken", "has taken a port from a program of a node"),
@@ -23,6 +35,9 @@ pub fn warnings(state: &State, of_gateways: Vec<String>) -> Vec<String> {
         .into_iter()
         .filter(|kind| !kind.is_custom() && *kind != Kind::Application)
         .flat_map(|kind| state.objects(kind, None));
+    // A workload is named for its pods.
+    let workloads = WITH_PODS.into_iter().flat_map(|kind| state.objects(kind, None));
+    let objects = objects.chain(workloads.filter(|object| object.meta().controller().is_none()));
     let line = |object: &Object| {
         Some(format!(
             "{} {}: {}",
@@ -53,7 +68,7 @@ fn problem(state: &State, hosts: &Hosts<'_>, object: &Object) -> Option<String> 
         Object::Ingress(one) if serves(state, one) => {
             nginx::unknown_guards(one).next().map(ingress::closed_by)
         }
-        _ => None,
+        _ => crate::marks::in_template(object),
     };
     unserved.or_else(|| {
         // Each stack that an administrator deploys has its ports at 127.0.0.1, and an alias is named with its Ingress.

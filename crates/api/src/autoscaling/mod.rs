@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
+pub use crate::marks::{METRICS, POWER_OFF, SCALE_DOWN, WINDOWS};
 use crate::{
     HorizontalPodAutoscaler,
     errors::Errors,
@@ -21,18 +22,6 @@ use crate::{
 pub use metric::Metric;
 pub use source::{Origin, Source};
 pub use window::TimeWindow;
-
-/// Autoscaler annotation: a YAML mapping from names of metrics to their [`Source`].
-pub const METRICS: &str = "skep.io/metrics";
-
-/// Autoscaler annotation: a YAML list of [`TimeWindow`]s.
-pub const WINDOWS: &str = "skep.io/windows";
-
-/// Node taint: the node autoscaler drains the node, deletes it, or has powered it off.
-pub const SCALE_DOWN: &str = "skep.io/scale-down";
-
-/// Node annotation: the agent is to power the machine off. The value is the boot id, so the request ends with the boot.
-pub const POWER_OFF: &str = "skep.io/power-off";
 
 /// Node annotation: with `true`, the node autoscaler keeps the node.
 pub const SCALE_DOWN_DISABLED: &str = "cluster-autoscaler.kubernetes.io/scale-down-disabled";

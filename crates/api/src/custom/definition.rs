@@ -5,13 +5,11 @@ use std::{cmp::Reverse, sync::Arc};
 use serde_json::Value;
 
 use super::{Schema, fill_defaults, prune};
+use crate::marks::STORED_VERSION;
 use crate::{
     ConversionStrategy, CustomResourceDefinition, CustomResourceDefinitionVersion as Version, Kind, Object,
     Resource, ResourceScope, WebhookConversion, kind::Description, path::Path,
 };
-
-/// Annotation of a stored object that a webhook converts: its version, unless that is the first of `status.storedVersions`.
-const STORED_VERSION: &str = "skep.io/stored-version";
 
 /// A custom kind and its CustomResourceDefinition. Clones share the definition.
 #[derive(Clone, Debug)]

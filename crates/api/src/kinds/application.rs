@@ -4,6 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::marks;
 use crate::{
     ApplicationSource, Condition, ConditionStatus, Kind, ObjectKey, ObjectMeta, SourceStatus, Time,
     is_default,
@@ -161,11 +162,11 @@ impl Application {
     /// The type of the condition that its own objects are healthy, and all its children are [settled](Self::is_settled).
     pub const PRUNABLE: &str = "Prunable";
     /// Annotation: the number of a pulled release that has yet to prune.
-    pub const PRUNE_PENDING: &str = "skep.io/prune-pending";
+    pub const PRUNE_PENDING: &str = marks::PRUNE_PENDING;
     /// Annotation: how far the waves and hooks of an unfinished release have got.
-    pub const SYNC_PROGRESS: &str = "skep.io/sync-progress";
+    pub const SYNC_PROGRESS: &str = marks::SYNC_PROGRESS;
     /// Annotation: the application that has dropped this one, as `NAMESPACE/NAME`.
-    pub const DROPPED_BY: &str = "skep.io/dropped-by";
+    pub const DROPPED_BY: &str = marks::DROPPED_BY;
     /// The annotations that are part of the record.
     pub const RECORD_ANNOTATIONS: [&str; 3] = [Self::PRUNE_PENDING, Self::SYNC_PROGRESS, Self::DROPPED_BY];
 

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::marks;
 use crate::{
     LabelSelector, ObjectMeta, ParseScheduleError, PersistentVolumeClaim, Schedule, Time, is_default, names,
 };
@@ -200,17 +201,17 @@ impl<'a> SftpLogin<'a> {
 
 impl BackupSchedule {
     /// Annotation: a new value asks for a backup now.
-    pub const REQUEST: &'static str = "backup.skep.io/request";
+    pub const REQUEST: &'static str = marks::BACKUP_REQUEST;
     /// Annotation: a new value ends the backup that is under way.
-    pub const CANCEL: &'static str = "backup.skep.io/cancel";
+    pub const CANCEL: &'static str = marks::BACKUP_CANCEL;
     /// Service annotation: its load balancer's addresses in a backup, separated by commas. A pool prefers them while they are free.
-    pub const ADDRESSES: &'static str = "backup.skep.io/addresses";
+    pub const ADDRESSES: &'static str = marks::BACKUP_ADDRESSES;
     /// Pod annotation: a command for `sh`, run before a volume of the pod is copied.
-    pub const BEFORE: &'static str = "backup.skep.io/before";
+    pub const BEFORE: &'static str = marks::BACKUP_BEFORE;
     /// Pod annotation: a command for `sh`, run after that, also if it has failed.
-    pub const AFTER: &'static str = "backup.skep.io/after";
+    pub const AFTER: &'static str = marks::BACKUP_AFTER;
     /// Pod annotation: the container of these commands; the default container otherwise.
-    pub const CONTAINER: &'static str = "backup.skep.io/container";
+    pub const CONTAINER: &'static str = marks::BACKUP_CONTAINER;
 
     /// The latest request; empty if there was none.
     pub fn request(&self) -> &str {

@@ -4,7 +4,7 @@ use crate::{OsName, PodSpec, ProcMountType, StorageMedium};
 
 impl PodSpec {
     /// With this label and value on their namespace, pods with `hostUsers: false` also run on nodes that have no user namespace.
-    pub const USER_NAMESPACES_OPTIONAL: (&str, &str) = ("skep.io/user-namespaces", "optional");
+    pub const USER_NAMESPACES_OPTIONAL: (&str, &str) = (crate::marks::USER_NAMESPACES, "optional");
 
     /// What becomes of a pod with `hostUsers: false`.
     pub(crate) fn user_namespace_warning(&self) -> Option<String> {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::marks;
 use crate::{Secret, Time, duration};
 
 const DAY: Duration = Duration::from_secs(86_400);
@@ -10,10 +11,10 @@ const ROTATION_DAYS_MAX: u32 = 36_500;
 
 impl Secret {
     /// Annotation that the cluster sets whenever the data changes: the time.
-    pub const CHANGED_AT: &str = "skep.io/changed-at";
+    pub const CHANGED_AT: &str = marks::CHANGED_AT;
 
     /// Annotation: the age at which the data is due for rotation, such as `30d` or `12h`, or `never`.
-    pub const ROTATE_AFTER: &str = "skep.io/rotate-after";
+    pub const ROTATE_AFTER: &str = marks::ROTATE_AFTER;
 
     /// False for Secrets that no person rotates: the cluster's own, Helm's records, and certificates, which expire instead.
     pub fn ages(&self) -> bool {

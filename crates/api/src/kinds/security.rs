@@ -5,12 +5,10 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 
 use crate::is_default;
+pub use crate::marks::HARDENED as HARDENED_ANNOTATION;
 
 /// Prefix of the annotations that name a container's AppArmor profile; the container's name follows.
 pub const APPARMOR_ANNOTATION: &str = "container.apparmor.security.beta.kubernetes.io/";
-
-/// Marks a hardened pod. Where `runAsNonRoot` would refuse the image's user, its containers run as [`NON_ROOT_ID`].
-pub const HARDENED_ANNOTATION: &str = "skep.io/hardened";
 
 /// The user id for containers that must not run as root and name no user.
 pub const NON_ROOT_ID: i64 = 65532;

@@ -4,12 +4,7 @@ mod spiffe_id;
 
 pub use self::spiffe_id::SpiffeId;
 use crate::Namespace;
-
-/// Namespace label: a [`Mode`], or `disabled`.
-pub const LABEL: &str = "skep.io/mtls";
-
-/// Pod annotation: comma-separated ports that accept plaintext in a strict namespace.
-pub const PERMISSIVE_PORTS: &str = "skep.io/mtls-permissive-ports";
+pub use crate::marks::{MTLS as LABEL, MTLS_PERMISSIVE_PORTS as PERMISSIVE_PORTS};
 
 /// The most flows that are counted for a pod.
 pub const FLOWS_MAX: usize = 64;

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::EndpointSlice;
+use crate::marks;
 
 /// Some endpoints of a Service, and the part of its traffic that they get together.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -15,7 +16,7 @@ pub struct TrafficShare {
 
 impl TrafficShare {
     /// The annotation of a slice with such endpoints: `10% 10.244.0.7 10.244.1.3`.
-    pub const ANNOTATION: &'static str = "skep.io/canary-traffic";
+    pub const ANNOTATION: &'static str = marks::CANARY_TRAFFIC;
 
     /// The part that a slice states.
     pub fn of(slice: &EndpointSlice) -> Option<Self> {

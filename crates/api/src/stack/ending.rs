@@ -1,10 +1,8 @@
 //! Services whose containers have ended, and that their `restart` leaves so. Their pods stay, and are never ready again.
 
 use super::{COMPLETED, ContainerOptions, container_failure};
+pub use crate::marks::ENDED;
 use crate::{Condition, ConditionStatus, ContainerStatus, Object, Pod};
-
-/// Condition of a Deployment, StatefulSet or DaemonSet: the [`Ending`] of its pods, with the reason `Completed` or `Failed`.
-pub const ENDED: &str = "skep.io/Ended";
 
 /// The final outcome of a pod or workload with a container that has exited and will not restart.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -2,12 +2,14 @@
 
 mod ending;
 mod image_pin;
+mod label_reader;
 mod network;
 mod obstacle;
 mod options;
 
 pub use ending::{ENDED, Ending, has_ended_for_good, is_held_back};
 pub use image_pin::{IMAGE_PINS, ImagePin};
+pub use label_reader::LabelReader;
 pub use network::{
     ALL_PORTS, ALLOW_NETWORKS, BALANCED, ENGINE_SOCKET, EngineNetwork, NETWORK_LABEL, NETWORK_OPTIONS,
     NETWORKS, NetworkOptions, STABLE_ADDRESS, Subnet, owns_network,
@@ -16,46 +18,13 @@ pub use obstacle::{container_failure, obstacle};
 pub use options::{CONTAINER_OPTIONS, ContainerOptions, Device, HealthCheck, Lifetime, Restart};
 
 use crate::hash::{fnv, word};
-
-/// Label: the stack that an object belongs to.
-pub const STACK: &str = "skep.io/stack";
-
-/// Label: the Compose service that an object belongs to, as a [`member_name`].
-pub const SERVICE: &str = "skep.io/service";
-
-/// Service annotation: its names in the Compose file, in lower case and separated by commas. The cluster's DNS answers
-/// Docker's forms of them.
-pub const COMPOSE_NAME: &str = "skep.io/compose-name";
-
-/// Service annotation, `true`: its ports at the nodes' addresses are open at their 127.0.0.1 too, as those that Docker publishes.
-pub const LOCALHOST: &str = "skep.io/localhost";
-
-/// Claim annotation: the path of an image's `VOLUME` whose data it holds. With the label [`SERVICE`] and without an owner, it is
-/// mounted there in each new pod of that service.
-pub const MOUNT_PATH: &str = "skep.io/mount-path";
-
-/// Annotation of a StorageClass of Docker's volumes, and of its one claim: the volume has this name in the engine. If it
-/// exists already, it is used and never erased.
-pub const DOCKER_VOLUME: &str = "skep.io/docker-volume";
-
-/// Pod annotation: the volumes, paths and addresses that keep it on its node, separated by `, `.
-pub const STAYS_WITH: &str = "skep.io/stays-with";
+pub use crate::marks::{
+    COMPLETED, COMPOSE_NAME, DOCKER_VOLUME, IMAGE_VOLUMES, LOCALHOST, MOUNT_PATH,
+    PROJECT_FOLDER as DIRECTORY, RUNS_ONCE, SERVICE, STACK, STAYS_WITH,
+};
 
 /// The volume of such a pod that names its home: an empty claim that marks the node, and that no container mounts.
 pub const HOME_VOLUME: &str = "home";
-
-/// Namespace annotation: the project's directory that the stack mounts, as `NODE:PATH`.
-pub const DIRECTORY: &str = "skep.io/project-folder";
-
-/// Pod condition: its containers have Docker volumes for their images' `VOLUME`s. The message lists the paths by container, as JSON.
-pub const IMAGE_VOLUMES: &str = "skep.io/ImageVolumes";
-
-/// Annotation of a ReplicaSet or StatefulSet, with a template's hash: a pod of that template has run to its end. Also the
-/// scheduling gate that keeps its successors from running again.
-pub const COMPLETED: &str = "skep.io/completed";
-
-/// Job annotation: it stands for a service that is never restarted, and that may well run for ever.
-pub const RUNS_ONCE: &str = "skep.io/runs-once";
 
 /// The longest name of an object; it leaves room for the suffixes of pods and Services.
 const NAME_BYTES_MAX: usize = 50;

@@ -4,29 +4,11 @@ use std::{collections::BTreeMap, net::IpAddr};
 
 use serde::{Deserialize, Serialize};
 
+pub use crate::marks::{ALL_PORTS, ALLOW_NETWORKS, NETWORK_LABEL, NETWORK_OPTIONS, NETWORKS, STABLE_ADDRESS};
 use crate::{ObjectMeta, Service, is_default};
-
-/// The prefix of the pod labels that stand for networks.
-pub const NETWORK_LABEL: &str = "network.skep.io/";
-
-/// Service annotation: the networks on which other stacks find it by its Compose names, separated by commas.
-pub const NETWORKS: &str = "skep.io/networks";
-
-/// Namespace annotation: the foreign networks that its Services may list in [`NETWORKS`].
-pub const ALLOW_NETWORKS: &str = "skep.io/allow-networks";
-
-/// Annotation of a headless Service: the Service with [`ALL_PORTS`] whose cluster IP the pods of stacks get for its names.
-pub const STABLE_ADDRESS: &str = "skep.io/stable-address";
-
-/// Service annotation: its cluster IP leads to all ports of its endpoints. With the value [`BALANCED`], names resolve to it
-/// also while it has several endpoints.
-pub const ALL_PORTS: &str = "skep.io/all-ports";
 
 /// A value of [`ALL_PORTS`].
 pub const BALANCED: &str = "balanced";
-
-/// Pod annotation: its [`NetworkOptions`], as JSON.
-pub const NETWORK_OPTIONS: &str = "skep.io/network-options";
 
 /// A pod joins networks of the engine only if it lists this path as a `hostPath` volume, so that whatever keeps pods from the
 /// engine also keeps them from its networks.

@@ -4,12 +4,10 @@ use std::{collections::BTreeMap, time::Duration};
 
 use serde::{Deserialize, Serialize};
 
+pub use crate::marks::CONTAINER_OPTIONS;
 use crate::{ObjectMeta, is_default};
 
-/// Pod annotation: [`ContainerOptions`] by the names of the containers, as JSON.
-pub const CONTAINER_OPTIONS: &str = "skep.io/container-options";
-
-/// The settings of one container. None reaches beyond the volumes and limits of its pod.
+/// The settings of one container. Only its labels reach beyond its pod: see [`super::LabelReader`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct ContainerOptions {

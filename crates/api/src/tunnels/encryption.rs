@@ -1,6 +1,7 @@
 //! The cluster's setting for WireGuard, in two annotations of the namespace `kube-system`.
 
 use super::{Tunnels, is_awaited};
+use crate::marks;
 use crate::{Namespace, Node, ObjectKey};
 
 /// The most nodes that a description names.
@@ -22,9 +23,9 @@ pub struct Encryption {
 
 impl Encryption {
     /// The annotation for [`Encryption::wanted`].
-    pub const WANTED: &str = "skep.io/wireguard-wanted";
+    pub const WANTED: &str = marks::WIREGUARD_WANTED;
     /// The annotation for [`Encryption::settled`].
-    pub const SETTLED: &str = "skep.io/wireguard-settled";
+    pub const SETTLED: &str = marks::WIREGUARD_SETTLED;
 
     /// The namespace that has the annotations.
     pub fn key() -> ObjectKey {

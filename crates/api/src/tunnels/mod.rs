@@ -11,10 +11,9 @@ pub use self::{
     encryption::{Encryption, Generation},
     key::{Listener, WireguardKey},
 };
+use crate::marks;
+pub use crate::marks::PUBLIC_ADDRESS;
 use crate::{ConditionStatus, Node, NodeCondition, NodeConditionType, well_known::POD_NETWORK};
-
-/// Node annotation, set by users: the address that the node has for other nodes, if NAT is between them.
-pub const PUBLIC_ADDRESS: &str = "skep.io/public-address";
 
 /// The UDP port of VXLAN.
 pub const VXLAN_PORT: u16 = 8472;
@@ -52,7 +51,7 @@ pub struct Tunnels {
 
 impl Tunnels {
     /// The Node annotation that holds the report as JSON. An agent that has just started sends it empty: the stored one stays.
-    pub const ANNOTATION: &str = "skep.io/tunnels";
+    pub const ANNOTATION: &str = marks::TUNNELS;
 
     /// The report of a node; `None` if it has no valid one.
     pub fn of(node: &Node) -> Option<Self> {

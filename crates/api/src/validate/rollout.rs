@@ -1,5 +1,6 @@
 //! Validates the rollout settings in a workload's annotations.
 
+use crate::marks::PREFIX;
 use crate::{
     DaemonSetUpdateStrategyType, DeploymentStrategyType, Kind, Object, Reason, StatefulSetUpdateStrategyType,
     duration::human,
@@ -11,8 +12,6 @@ use crate::{
     },
     suggest,
 };
-
-const PREFIX: &str = "skep.io/";
 
 pub(super) fn check(object: &Object, root: &Path<'_>, errors: &mut Errors) {
     // Replica sets have copies of their deployment's annotations.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use skep_admission::certificates::CERTIFICATE_NAME;
+use skep_api::marks::{ISSUED_FOR, SECRET_TEMPLATE};
 use skep_api::{
     Certificate, CertificateSecretTemplate, ObjectKey, ObjectMeta, Secret,
     hash::{fnv, word},
@@ -15,12 +16,6 @@ pub const TLS_SECRET: &str = "kubernetes.io/tls";
 const ISSUER: &str = "cert-manager.io/issuer-name";
 const ISSUER_KIND: &str = "cert-manager.io/issuer-kind";
 const ISSUER_GROUP: &str = "cert-manager.io/issuer-group";
-
-/// The annotation with a hash of the spec that the certificate was issued for. Secrets of other programs have none.
-const ISSUED_FOR: &str = "skep.io/issued-for";
-
-/// The annotation with the labels and annotations that the secret has from its template, as a template.
-const TEMPLATE: &str = "skep.io/secret-template";
 
 /// The secret with these entries: a new one, or the present one with what it has besides.
 pub fn filled(certificate: &Certificate, present: Option<&Secret>, data: BTreeMap<String, String>) -> Secret {
@@ -54,7 +49,7 @@ pub fn labelled(certificate: &Certificate, secret: &Secret) -> Option<Secret> {
     let wanted = certificate.spec.secret_template.clone().unwrap_or_default();
     let mut changed = secret.clone();
     let meta = &mut changed.metadata;
-    if let Some(text) = meta.annotations.remove(TEMPLATE)
+    if let Some(text) = meta.annotations.remove(SECRET_TEMPLATE)
         && let Ok(before) = serde_json::from_str::<CertificateSecretTemplate>(&text)
     {
         meta.labels.retain(|name, _| !before.labels.contains_key(name));
@@ -63,7 +58,7 @@ pub fn labelled(certificate: &Certificate, secret: &Secret) -> Option<Secret> {
     }
     if wanted != CertificateSecretTemplate::default() {
         let text = serde_json::to_string(&wanted).expect("plain JSON");
-        meta.annotations.insert(TEMPLATE.to_owned(), text);
+        meta.annotations.insert(SECRET_TEMPLATE.to_owned(), text);
         meta.labels.extend(wanted.labels);
         meta.annotations.extend(wanted.annotations);
     }

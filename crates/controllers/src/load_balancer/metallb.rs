@@ -6,6 +6,7 @@ use serde_json::json;
 use skep_admission::load_balancer::metallb::{
     self, ADVERTISEMENTS, GROUP, POOLS, advertisement, has_class, is_controller, is_trusted, pool,
 };
+use skep_api::marks::IP_ADDRESS_POOL;
 use skep_api::{
     AddressPool, CustomObject, Deployment, EventType, IpFamily, Kind, Namespace, Node, Object, ObjectKey,
     custom::METALLB_SINCE, validate,
@@ -19,9 +20,6 @@ use crate::{Context, Controller, EventNote, Reconciled, events::is_recorded, pod
 pub(super) const FORMAT_POLL: Duration = Duration::from_secs(30);
 
 const NAME: &str = "metallb-pool-controller";
-
-/// The annotation of an AddressPool that names its IPAddressPool. A namespaced object cannot own a cluster-scoped one.
-const COPY_OF: &str = "skep.io/ip-address-pool";
 
 /// How long a new pool may lack an advertisement without a warning: manifests have the pool first.
 const ADVERTISEMENT_GRACE: Duration = Duration::from_secs(10);
@@ -133,7 +131,7 @@ fn follow(
     wanted
         .metadata
         .annotations
-        .insert(COPY_OF.to_owned(), source.metadata.key().to_string());
+        .insert(IP_ADDRESS_POOL.to_owned(), source.metadata.key().to_string());
     match live {
         None => result.changes.push(Change::create(wanted)),
         Some(live) if live.spec != wanted.spec => {
@@ -163,11 +161,13 @@ fn status(state: &State, source: &CustomObject, copy: &AddressPool) -> Option<Ch
 
 fn copies(state: &State) -> impl Iterator<Item = &AddressPool> {
     let pools = state.list::<AddressPool>(None);
-    pools.filter(|pool| pool.metadata.annotations.contains_key(COPY_OF) && !pool.metadata.is_deleting())
+    pools.filter(|pool| {
+        pool.metadata.annotations.contains_key(IP_ADDRESS_POOL) && !pool.metadata.is_deleting()
+    })
 }
 
 fn is_copy_of(pool: &AddressPool, source: &CustomObject) -> bool {
-    pool.metadata.annotations.get(COPY_OF) == Some(&source.metadata.key().to_string())
+    pool.metadata.annotations.get(IP_ADDRESS_POOL) == Some(&source.metadata.key().to_string())
 }
 
 fn warning(object: &CustomObject, reason: &str, message: String) -> EventNote {

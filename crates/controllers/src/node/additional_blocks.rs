@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use skep_api::marks::OUT_OF_ADDRESSES;
 use skep_api::{Cidr, Node, ObjectKey, Pod, Resource, Taint, TaintEffect};
 use skep_state::{State, StateEvent};
 
@@ -11,9 +12,6 @@ use super::{
     free_blocks::FreeBlocks,
 };
 use crate::{Context, EventNote, Reconciled, pods::versions};
-
-/// The taint of a full node that gets no block. It only steers: pods on the node's own network need no address.
-const OUT_OF_ADDRESSES: &str = "skep.io/out-of-addresses";
 
 /// A block is taken back only if the blocks before it have this many addresses to spare. The agent fills those first, so
 /// pods that are bound before it learns of the change do not land in the block.

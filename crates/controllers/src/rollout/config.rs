@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use skep_api::marks::CONFIG_HASH;
 use skep_api::{
     Container, EventType, Kind, Object, ObjectKey, Volume,
     hash::{fnv, word},
@@ -11,9 +12,6 @@ use skep_state::{Change, State, StateEvent};
 
 use super::spec::template_mut;
 use crate::{Context, Controller, EventNote, Reconciled};
-
-/// Template annotation whose change starts the rollout.
-const CONFIG_HASH: &str = "skep.io/config-hash";
 
 const NAME: &str = "config-rollout-controller";
 

@@ -1,5 +1,6 @@
 //! A job as a rollout's check. It is an ordinary job in the workload's namespace, owned by the workload.
 
+use skep_api::marks::CHECKS_REVISION;
 use skep_api::{
     CronJob, EnvVar, Job, Object, ObjectKey, ObjectMeta, OwnerReference, Pod,
     hash::{fnv, word},
@@ -12,9 +13,6 @@ use crate::{Context, Reconciled, creation::RETRY_AFTER, cron_job::refusal, pods:
 
 /// The part of a job's name that comes from its template; the rest leaves room for a completion index in host names.
 const PREFIX_CHARS_MAX: usize = 40;
-
-/// Job label: the hash of the revision that the job checks.
-const CHECKS: &str = "skep.io/checks-revision";
 
 /// Starts the job of the current step from the cron job `template`, or reports how it stands.
 pub(super) fn run(
@@ -57,8 +55,8 @@ pub(super) fn clean_up(state: &State, workload: &Object, status: &RolloutStatus,
         return;
     };
     let begins = stored.revision != status.revision && status.is_leaving_stable();
-    let jobs =
-        dependents::<Job>(state, &workload.meta().uid).filter(|job| job.metadata.labels.contains_key(CHECKS));
+    let jobs = dependents::<Job>(state, &workload.meta().uid)
+        .filter(|job| job.metadata.labels.contains_key(CHECKS_REVISION));
     let over = jobs.filter(|job| begins || job.end().is_none());
     result
         .changes
@@ -99,7 +97,7 @@ fn new_job(
     };
     metadata
         .labels
-        .insert(CHECKS.to_owned(), status.hash().to_owned());
+        .insert(CHECKS_REVISION.to_owned(), status.hash().to_owned());
     let addresses: Vec<&str> = pods.iter().map(|pod| pod.status.pod_ip.as_str()).collect();
     let variables = [
         ("SKEP_REVISION", status.hash().to_owned()),

@@ -9,15 +9,14 @@ use flate2::read::GzDecoder;
 use serde_json::json;
 use skep_image_registry::{Descriptor, Error, Manifest, Platform, Reference, Result, media_type};
 
+pub use skep_api::marks::ARCHITECTURE as ARCHITECTURE_ANNOTATION;
+
 use super::Bundle;
 use crate::{
     Tool,
     hashing::{Hashing, hash_file},
     tool::ARCHITECTURES,
 };
-
-/// On each layer of [`Bundle::program_artifact`]: `amd64` or `arm64`.
-pub const ARCHITECTURE_ANNOTATION: &str = "skep.io/architecture";
 
 pub(super) const EMPTY_CONFIG: &[u8] = b"{}";
 

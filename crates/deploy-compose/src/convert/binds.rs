@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use serde_json::json;
+use skep_api::marks::SHARED_PATHS;
 use skep_api::{
     host_paths::is_of_system,
     stack::anonymous_claim,
@@ -17,9 +18,6 @@ use super::{
     storage::{Claim, Data, DataLocation},
 };
 use crate::{Directory, Files, Project, Upload, files, node::Node};
-
-/// Label of a service: the paths that all nodes share, such as those of a network file system, separated by commas.
-const SHARED_PATHS: &str = "skep.io/shared-paths";
 
 /// The absolute paths that a service may write to, but for text files of the project: those pass for configuration.
 pub(super) fn written(project: &Project, files: &dyn Files) -> BTreeSet<String> {

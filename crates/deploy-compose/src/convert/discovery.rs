@@ -39,7 +39,7 @@ impl Name<'_> {
 }
 
 fn label(name: &str) -> String {
-    format!("name.skep.io/{name}")
+    format!("{}{name}", skep_api::marks::NAME_LABEL)
 }
 
 impl<'a> Converter<'a> {

@@ -2,11 +2,10 @@
 
 use serde_json::json;
 
+pub use skep_api::marks::MOUNTED_FILES;
+
 use super::{Converter, content::ProjectFile, fields::hash, sharing::Pod};
 use crate::{files, node::Node};
-
-/// Pod annotation: a hash of the small read-only files that it mounts from the project's machine.
-pub const MOUNTED_FILES: &str = "skep.io/mounted-files";
 
 impl<'a> Converter<'a> {
     /// The value of [`MOUNTED_FILES`].

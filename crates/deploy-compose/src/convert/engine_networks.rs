@@ -6,6 +6,7 @@ use std::{
     net::IpAddr,
 };
 
+use skep_api::marks::ENGINE_NETWORKS;
 use skep_api::{
     Cidr,
     stack::{ENGINE_SOCKET, EngineNetwork, STACK, Subnet},
@@ -17,9 +18,6 @@ use super::{
     traefik,
 };
 use crate::{Report, node::Node};
-
-/// Label of a service: `true` puts the stack on the engine's networks, and `false` keeps the service off them.
-const CHOICE: &str = "skep.io/engine-networks";
 
 impl Converter<'_> {
     /// All of a stack's networks or none, because the engine's names take precedence: a stranger's `db` would hide its own.
@@ -39,7 +37,7 @@ impl Converter<'_> {
         // A restricted user cannot tell whether pod security would refuse the pods, unless the network was granted.
         let is_permitted = !site.is_restricted || self.is_shared_network(key);
         self.has_joined(service, key)
-            || service.node["labels"][CHOICE].str() == "true"
+            || service.node["labels"][ENGINE_NETWORKS].str() == "true"
             || fixed_addresses(service, key).next().is_some()
             || is_permitted && traefik::asks_engine(service)
             || existing.is_some_and(|network| self.is_shared_network(key) || !network.neighbours.is_empty())
@@ -60,8 +58,8 @@ impl Converter<'_> {
             self.project.root["networks"][key]["driver"].str() == "overlay",
             |network| !network.is_local,
         );
-        Some(if service.node["labels"][CHOICE].str() == "false" {
-            format!("its label {CHOICE} is false")
+        Some(if service.node["labels"][ENGINE_NETWORKS].str() == "false" {
+            format!("its label {ENGINE_NETWORKS} is false")
         } else if around.forbids_host_paths {
             "the namespace's pod security keeps pods from the engine".to_owned()
         } else if is_placed && !around.has_one_node {

@@ -2,13 +2,9 @@
 
 use serde_json::{Value as Json, json};
 
+pub use skep_api::marks::{CONTAINER_NAME, NO_ENTRYPOINT};
+
 use super::Service;
-
-/// Workload annotation: the service's `container_name`, which rules out a second replica.
-pub const CONTAINER_NAME: &str = "skep.io/container-name";
-
-/// Workload annotation: the service's `entrypoint` is empty, so the container's `command` is the service's.
-pub const NO_ENTRYPOINT: &str = "skep.io/no-entrypoint";
 
 pub(super) fn annotate(service: &Service<'_>, workload: &mut Json) {
     let annotations = &mut workload["metadata"]["annotations"];

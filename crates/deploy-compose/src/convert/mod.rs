@@ -39,6 +39,7 @@ use std::{
 };
 
 use serde_json::{Value as Json, json};
+pub use skep_api::marks::SPEC_HASH;
 use skep_api::{Kind, names, stack::member_name};
 
 use self::{dependencies::Dependencies, output::Output};
@@ -47,9 +48,6 @@ pub use self::{
     hints::{CONTAINER_NAME, NO_ENTRYPOINT},
 };
 use crate::{Adopted, Files, Location, Project, Report, Site, Upload, node::Node};
-
-/// Job annotation: a hash of its spec. Jobs are immutable, so one with another hash has to be replaced.
-pub const SPEC_HASH: &str = "skep.io/spec-hash";
 
 /// The longest name in a file: that of a host in DNS.
 const NAME_BYTES_MAX: usize = 253;

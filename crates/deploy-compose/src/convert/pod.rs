@@ -82,7 +82,7 @@ impl Converter<'_> {
         all[super::MOUNTED_FILES] = json!(self.mounted_files(pod));
         if let Some(networks) = self.attachments(host) {
             all[skep_net_plan::attachment::NETWORKS] = networks.into();
-            all["skep.io/networks-hash"] = self.attachments_hash(host).into();
+            all[skep_api::marks::NETWORKS_HASH] = self.attachments_hash(host).into();
         }
         all[STAYS_WITH] = json!(homes::reason(pod));
         json!({"metadata": {"labels": labels, "annotations": all}, "spec": spec})

@@ -68,7 +68,7 @@ impl<'a> Converter<'a> {
         }
         let mut annotations = fields::annotations(&[&volume["labels"]], self.report);
         // Tells `my_data` from `my-data`, which must not share a claim.
-        annotations["skep.io/compose-volume"] = given.into();
+        annotations[skep_api::marks::COMPOSE_VOLUME] = given.into();
         if uses.iter().any(|(_, entry)| !entry["volume"]["nocopy"].is_true()) {
             annotations[COPY_FROM_IMAGE] = "true".into();
         }

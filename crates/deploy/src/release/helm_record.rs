@@ -3,8 +3,7 @@
 use serde_json::Value;
 use skep_client::{Header, ResourceId};
 
-/// On Helm's record of a revision: `FINGERPRINT-REVISION`. Helm copies labels to later revisions, which the number tells apart.
-pub(super) const LABEL: &str = "skep.io/bundle";
+pub(super) use skep_api::marks::BUNDLE as LABEL;
 
 /// A revision, from the labels of the Secret in which Helm records it.
 pub(super) struct Record {

@@ -5,6 +5,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use futures::future::try_join_all;
 use serde_json::Value;
+use skep_api::marks::HOOK_RUN;
 use skep_api::{Application, Kind};
 use skep_client::{
     Context, Header, ResourceId,
@@ -27,9 +28,6 @@ use crate::{
     marks,
     sync_order::Hook,
 };
-
-/// Annotation of a hook's Job or Pod: the run, and the index of the wave.
-const CREATED_FOR: &str = "skep.io/hook-run";
 
 /// For the pods of an earlier hook to end.
 const DELETION_TIMEOUT: Duration = Duration::from_mins(5);
@@ -101,7 +99,7 @@ impl HookRun {
                     .retry(async || reads::find(ctx, &document.id).await)
                     .await?
                 {
-                    Some(live) if Header::of(&live).annotation(CREATED_FOR) == Some(mark.as_str()) => {
+                    Some(live) if Header::of(&live).annotation(HOOK_RUN) == Some(mark.as_str()) => {
                         continue;
                     }
                     Some(live) if hook.is_recreated || has_succeeded(&live).is_err() => {
@@ -111,7 +109,7 @@ impl HookRun {
                     }
                     _ => {}
                 }
-                document.value["metadata"]["annotations"][CREATED_FOR] = mark.as_str().into();
+                document.value["metadata"]["annotations"][HOOK_RUN] = mark.as_str().into();
             }
             due.push(document);
         }

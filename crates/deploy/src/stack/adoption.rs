@@ -3,6 +3,7 @@
 use anyhow::{Context as _, bail, ensure};
 use serde_json::{Value, json};
 use skep_api::Kind;
+use skep_api::marks::ADOPTED;
 use skep_client::{Context, Header, ResourceId, errors, live, reads};
 use skep_deploy_compose::{Adopted, Directory};
 
@@ -14,9 +15,6 @@ use super::{
     starts::Starts,
     status::Service,
 };
-
-/// Namespace annotation: a list of [`Undo`], as JSON.
-const ADOPTED: &str = "skep.io/adopted";
 
 impl Survey {
     /// Says what a deployment takes over.

@@ -8,11 +8,11 @@ use skep_deploy_compose::Build;
 use skep_image_registry::Engine;
 use tokio::{io::AsyncWriteExt, process::Command};
 
+use skep_api::marks::BUILT;
+
 use super::docker;
 use crate::untyped::text;
 
-/// Image label: a deployment has built it.
-const BUILT: &str = "skep.io/built";
 /// Labels of the images that Docker Compose builds.
 const BUILT_BY_COMPOSE: [&str; 2] = ["com.docker.compose.service", "com.docker.compose.image.builder"];
 

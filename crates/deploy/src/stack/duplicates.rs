@@ -4,6 +4,7 @@ use std::{collections::BTreeSet, path::Path};
 
 use anyhow::bail;
 use serde_json::json;
+use skep_api::marks::SHARE_PATHS;
 use skep_api::{
     Application, Kind, Pod,
     stack::{SERVICE, STACK},
@@ -15,9 +16,6 @@ use super::{
     inventory::{self, Item, WORKLOADS},
 };
 use crate::app::Record;
-
-/// Annotation of an application, `true` for `--share-paths`: a pull or a rollback takes no flags.
-const SHARE_PATHS: &str = "skep.io/share-paths";
 
 /// These hold no data of a service.
 const SYSTEM_PATHS: [&str; 8] = [

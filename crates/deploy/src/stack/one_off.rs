@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use anyhow::{Context as _, bail, ensure};
 use serde_json::{Value, json};
+pub(super) use skep_api::marks::ONE_OFF;
 use skep_api::{
     Kind, Pod,
     merge::merge_patch,
@@ -27,9 +28,6 @@ use super::{
     status::Service,
 };
 use crate::untyped::{items, text};
-
-/// Pod label, instead of [`SERVICE`]: the random end of a one-off pod's name.
-pub(super) const ONE_OFF: &str = "skep.io/one-off";
 
 /// How a one-off pod differs from those of its service.
 #[derive(Clone, Debug, Default)]
@@ -189,7 +187,7 @@ impl OneOff {
             .cloned()
             .unwrap_or_default();
         labels.retain(|key, _| {
-            key != SERVICE && !key.starts_with("name.skep.io/") && !OF_JOB.contains(&key.as_str())
+            key != SERVICE && !key.starts_with(skep_api::marks::NAME_LABEL) && !OF_JOB.contains(&key.as_str())
         });
         labels.insert(ONE_OFF.to_owned(), suffix.into());
         let annotations = &template["metadata"]["annotations"];

@@ -1,14 +1,12 @@
 //! Predicates on a service's workload and pods: stopped, finished or ended.
 
+pub(super) use skep_api::marks::STOPPED;
 use skep_api::{
     ConditionStatus, Kind, Pod,
     stack::{has_ended_for_good, is_held_back},
 };
 
 use super::inventory::Item;
-
-/// Workload annotation: it is stopped, and had this many replicas. Also a label that no node has, for DaemonSets to select.
-pub(super) const STOPPED: &str = "skep.io/stopped";
 
 /// True between [`super::running::stop`] and [`super::running::resume`], unless the workload has been scaled since.
 pub(super) fn is_stopped(workload: &Item) -> bool {

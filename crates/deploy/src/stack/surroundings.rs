@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
+use skep_api::marks::ENGINE_POD_NAMESPACE;
 use skep_api::{
     PodSecurityConfiguration, SecurityLevel, Service,
     stack::{ALLOW_NETWORKS, NetworkOptions, STACK},
@@ -84,8 +85,15 @@ pub(super) async fn engine_networks(
     stack: &str,
     former: &[Former],
 ) -> anyhow::Result<BTreeMap<String, ExistingNetwork>> {
-    let columns = r#"--format={{.ID}}|{{.Label "com.docker.swarm.service.id"}}|{{.Label "skep.io/pod-namespace"}}|{{.Names}}|{{.Networks}}"#;
-    let running = ["container", "ls", "--no-trunc", columns];
+    let [service, namespace] = ["com.docker.swarm.service.id", ENGINE_POD_NAMESPACE].map(label_column);
+    let columns = [
+        "--format={{.ID}}",
+        &service,
+        &namespace,
+        "{{.Names}}|{{.Networks}}",
+    ]
+    .join("|");
+    let running = ["container", "ls", "--no-trunc", &columns];
     let (networks, containers) = tokio::try_join!(
         docker::run(&["network", "ls", "--format={{.Scope}} {{.Name}}"]),
         docker::run(&running)
@@ -155,7 +163,7 @@ async fn remove_network(stack: &str, name: &str) -> anyhow::Result<bool> {
         "container",
         "ls",
         "--all",
-        r#"--format=in {{.Label "skep.io/pod-namespace"}}"#,
+        &format!("--format=in {}", label_column(ENGINE_POD_NAMESPACE)),
         &format!("--filter=network={name}"),
     ])
     .await?;
@@ -165,4 +173,9 @@ async fn remove_network(stack: &str, name: &str) -> anyhow::Result<bool> {
         docker::run(&["network", "rm", "--", name]).await?;
     }
     Ok(is_unused)
+}
+
+/// A label in the template of `docker container ls`.
+fn label_column(key: &str) -> String {
+    format!(r#"{{{{.Label "{key}"}}}}"#)
 }

@@ -2,11 +2,10 @@
 
 use serde_json::{Map, Value, json};
 use skep_api::Ingress;
+pub(super) use skep_api::marks::ACCESS_LOG;
 
 use super::Notes;
 use crate::nginx::{self, HeaderDirective, HeaderEffect, OptionSupport};
-
-pub(super) const ACCESS_LOG: &str = "skep.io/access-log";
 
 /// The options that carry over, unless their value is noted.
 const CONVERTED: &str = "rewrite-target use-regex x-forwarded-prefix upstream-vhost app-root permanent-redirect permanent-redirect-code \

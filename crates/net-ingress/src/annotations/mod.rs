@@ -18,6 +18,7 @@ mod warning;
 use std::{collections::BTreeSet, net::IpAddr, time::Duration};
 
 use http::StatusCode;
+pub(crate) use skep_api::marks::ACCESS_LOG;
 use skep_api::{Cidr, Ingress, names};
 use skep_net_gateway::nginx::{self, OptionSupport};
 
@@ -37,9 +38,6 @@ pub(crate) use retries::Retries;
 pub(crate) use template::{Template, Variable};
 use warning::AnnotationError;
 pub(crate) use warning::Warning;
-
-/// Enables the access log, on an Ingress or on a class.
-pub(crate) const ACCESS_LOG: &str = "skep.io/access-log";
 
 /// Options of all routes of an Ingress.
 #[derive(Debug)]

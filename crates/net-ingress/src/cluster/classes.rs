@@ -2,13 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use skep_api::marks::{DEFAULT_CERTIFICATE, TRUSTED_PROXIES};
 use skep_api::{Cidr, IngressClass, ObjectKey};
 
 use super::rules::Rules;
 use crate::{annotations::ACCESS_LOG, block};
-
-const TRUSTED_PROXIES: &str = "skep.io/trusted-proxies";
-const DEFAULT_CERTIFICATE: &str = "skep.io/default-certificate";
 
 /// All classes, by name.
 #[derive(Default)]

@@ -20,6 +20,7 @@ use std::{
 };
 
 use rustls::sign::CertifiedKey;
+use skep_api::marks::ACME_CHALLENGE as CHALLENGE;
 use skep_api::{ConfigMap, Ingress, Kind, Object, ObjectKey};
 use skep_net_gateway::{Name, Plan};
 
@@ -38,9 +39,6 @@ use crate::{
     report::Notice,
     routes::{General, Host, Router},
 };
-
-/// The label of ConfigMaps that hold the response to an ACME http-01 challenge.
-const CHALLENGE: &str = "skep.io/acme-challenge";
 
 /// The namespace in which servers write them. A response is served for all hosts, so its author could get their certificates.
 const CHALLENGE_NAMESPACE: &str = "kube-system";

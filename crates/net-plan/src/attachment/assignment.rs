@@ -3,14 +3,10 @@
 use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
+pub use skep_api::marks::{NETWORK_ASSIGNMENT as ASSIGNMENT, NETWORKS_ASSIGNED as ASSIGNED};
 use skep_api::{Condition, Pod};
 
 use super::{address::HardwareAddress, ipam::Addressing, network::Link};
-
-/// Pod annotation: the [`Assignment`]. Admission adds it, and only the leader changes it.
-pub const ASSIGNMENT: &str = "skep.io/network-assignment";
-/// Pod condition: the leader has written [`ASSIGNMENT`]. Before format 22, any author of a pod could.
-pub const ASSIGNED: &str = "skep.io/NetworksAssigned";
 
 /// The leader's answer to the selections of a pod.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

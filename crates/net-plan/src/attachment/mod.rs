@@ -18,14 +18,12 @@ pub use ipam::{Addressing, Ipam, Range, StaticRoute};
 pub use network::{Link, LinkKind, MacvlanMode, Network};
 pub use selection::{NETWORKS, Selection};
 use skep_api::Kind;
+pub use skep_api::marks::NETWORKS_ATTACHED as ATTACHED;
 
 /// The first format whose servers and agents give pods second interfaces.
 pub const SINCE: u32 = skep_api::custom::MULTUS_SINCE;
 /// Pod annotation: an [`InterfaceStatus`] for each of the pod's interfaces.
 pub const NETWORK_STATUS: &str = "k8s.v1.cni.cncf.io/network-status";
-/// Pod condition, from the agent. Its message is a list of [`InterfaceStatus`] while it holds, and else the failure.
-pub const ATTACHED: &str = "skep.io/NetworksAttached";
-
 /// Equal to the kind NetworkAttachmentDefinition, whichever definition is in force.
 pub fn definition_kind() -> Kind {
     static KIND: LazyLock<Option<Kind>> =

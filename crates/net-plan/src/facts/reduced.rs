@@ -1,5 +1,6 @@
 //! Reduces objects to the fields that the network of a node needs.
 
+pub use skep_api::marks::{ACME_CHALLENGE, NO_INGRESS};
 use skep_api::{
     AddressPool, ConditionStatus, ConfigMap, EgressPolicy, Endpoint, EndpointSlice, Ingress, IngressClass,
     Ipv6Prefix, Namespace, NetworkPolicy, Node, NodeCondition, NodeConditionType, NodeSpec, NodeStatus,
@@ -11,12 +12,6 @@ use skep_api::{
 
 use super::pods::{PodMtls, named_ports, reduced_spec};
 use crate::{dns_config::DnsConfig, policy::ClusterPolicy};
-
-/// The label of ConfigMaps that hold the response to an ACME http-01 challenge.
-pub const ACME_CHALLENGE: &str = "skep.io/acme-challenge";
-
-/// The annotation by which the agent of a node without a proxy for Ingresses declines their TLS secrets, in its hello.
-pub const NO_INGRESS: &str = "skep.io/no-ingress";
 
 /// The label that every namespace has: its name.
 const NAMESPACE_NAME: &str = "kubernetes.io/metadata.name";
@@ -40,7 +35,7 @@ pub fn reduced(object: &Object) -> Option<Object> {
         Object::EndpointSlice(slice) if !names_api_itself(slice) => reduced_slice(slice).into(),
         Object::Ingress(ingress) => reduced_ingress(ingress).into(),
         Object::Secret(secret) => reduced_secret(secret)?.into(),
-        Object::ConfigMap(map) if map.metadata.labels.contains_key(ACME_CHALLENGE) => reduced_map(map).into(),
+        Object::ConfigMap(map) if is_challenge(&map.metadata) => reduced_map(map).into(),
         Object::ConfigMap(map) if DnsConfig::is_named(&map.metadata) => reduced_map(map).into(),
         Object::IngressClass(class) => {
             let metadata = annotated(&class.metadata);
@@ -271,6 +266,11 @@ fn reduced_secret(secret: &Secret) -> Option<Secret> {
         r#type: secret.r#type.clone(),
         ..Secret::default()
     })
+}
+
+/// The proxy answers only those of the servers' own namespace.
+fn is_challenge(meta: &ObjectMeta) -> bool {
+    meta.namespace == "kube-system" && meta.labels.contains_key(ACME_CHALLENGE)
 }
 
 fn reduced_map(map: &ConfigMap) -> ConfigMap {

@@ -49,8 +49,8 @@ fn labels(out: &mut Samples<'_>, meta: &ObjectMeta) {
         ("label_app", "app"),
         ("label_app_kubernetes_io_name", "app.kubernetes.io/name"),
         ("label_app_kubernetes_io_instance", "app.kubernetes.io/instance"),
-        ("label_skep_io_pool", "skep.io/pool"),
-        ("label_skep_io_tier", "skep.io/tier"),
+        ("label_skep_io_pool", skep_api::marks::POOL),
+        ("label_skep_io_tier", skep_api::marks::TIER),
         ("label_topology_kubernetes_io_zone", "topology.kubernetes.io/zone"),
         (
             "label_node_kubernetes_io_instance_type",

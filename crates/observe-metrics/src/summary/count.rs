@@ -253,7 +253,11 @@ fn policies(state: &State) -> Policies {
         isolated.extend(namespaces.map(|namespace| &namespace.metadata.name));
     }
     policies.default_deny_namespaces = isolated.difference(&opened).count() as u64;
-    let uses_engine = |node: &&Node| node.metadata.annotations.contains_key("skep.io/pod-network");
+    let uses_engine = |node: &&Node| {
+        node.metadata
+            .annotations
+            .contains_key(skep_api::marks::POD_NETWORK)
+    };
     policies.unenforcing_nodes = state.list::<Node>(None).filter(uses_engine).count() as u64;
     policies
 }

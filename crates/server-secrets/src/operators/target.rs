@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use serde::{Deserialize, Serialize};
 use skep_access::is_cluster_key;
+use skep_api::marks::SYNCED_BY;
 use skep_api::{
     CustomObject, OPAQUE_SECRET, Object, ObjectKey, OwnerReference, Secret, SecretTemplate, Time,
     merge::LAST_APPLIED, validate,
@@ -13,9 +14,6 @@ use skep_state::{Change, State};
 
 use super::{target_key, writers_of};
 use crate::{Data, TargetError, target::ADOPT};
-
-/// Annotation of a Secret: a [`Record`] for each of its writers, by `KIND/NAME`.
-const RECORDS: &str = "skep.io/synced-by";
 
 /// The labels and annotations with which a Secret is handed over.
 const HANDED_OVER: [&str; 3] = [
@@ -110,7 +108,7 @@ impl<'a> Target<'a> {
         wanted
             .metadata
             .annotations
-            .insert(RECORDS.to_owned(), serde_json::json!(records).to_string());
+            .insert(SYNCED_BY.to_owned(), serde_json::json!(records).to_string());
         validated(self.live(), wanted)
     }
 
@@ -121,7 +119,7 @@ impl<'a> Target<'a> {
     fn records(&self) -> BTreeMap<String, Record> {
         let text = self
             .live()
-            .and_then(|live| live.metadata.annotations.get(RECORDS));
+            .and_then(|live| live.metadata.annotations.get(SYNCED_BY));
         text.and_then(|text| serde_json::from_str(text).ok())
             .unwrap_or_default()
     }

@@ -17,10 +17,9 @@ pub(crate) use self::{
     remove::remove as remove_node,
     reports::{ReportQueue, Reports, Writes, batch_reports},
 };
-use crate::{membership::Membership, replica::Replica};
+pub(crate) use skep_api::marks::SERVER as SERVER_ANNOTATION;
 
-/// Names, on a node, the server that its agent talks to; written when that changes.
-pub(crate) const SERVER_ANNOTATION: &str = "skep.io/server";
+use crate::{membership::Membership, replica::Replica};
 
 /// The agents that are connected to this server, and the leases of the nodes.
 pub(crate) struct Agents {

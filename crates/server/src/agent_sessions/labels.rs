@@ -1,10 +1,8 @@
 //! Which labels of a node are its agent's: those that people or the node's pool gave it are not the agent's to change.
 
+use skep_api::marks::AGENT_LABELS;
 use skep_api::{Node, NodePool, ObjectKey, StringMap, node_label, well_known::POOL};
 use skep_state::State;
-
-/// On a node: the labels that its agent gave it, as JSON.
-const AGENT_LABELS: &str = "skep.io/agent-labels";
 
 type Labels = StringMap;
 

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use serde::{Deserialize, Serialize};
+use skep_api::marks::REJOIN_DAYS as REJOIN_ANNOTATION;
 use skep_api::{Kind, ObjectKey, ObjectMeta, Secret, Time};
 use skep_pki::{Bundle, Ca, CaHash, Validity};
 use skep_state::{Change, Refusal, State};
@@ -16,9 +17,6 @@ pub(crate) const CA_SECRET: (&str, &str) = ("kube-system", "skep-ca");
 
 /// The type of the Secret that holds the CA.
 pub(crate) const CA_TYPE: &str = "skep.io/ca";
-
-/// Days after the expiry of its certificate in which a machine may still renew it; 0 for never.
-const REJOIN_ANNOTATION: &str = "skep.io/rejoin-days";
 
 const CERTIFICATES: &str = "ca.crt";
 /// The entry with the CA's private key.

@@ -6,6 +6,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
+pub(crate) use skep_api::marks::CERTIFICATE as CERTIFICATE_ANNOTATION;
 use skep_api::{Node, NodeCondition, NodeConditionType, ObjectKey, Time};
 use skep_grpc::peer_client::PeerClient;
 use skep_pki::{CaHash, Certificate, Credentials, Identity};
@@ -16,9 +17,6 @@ use tonic::Status;
 
 use super::{ATTEMPTS, authorities::Authorities, denied};
 use crate::{failure::Failure, membership::Membership, replica::Replica};
-
-/// Node annotation: the certificate that the node presented last, or was issued since.
-pub(crate) const CERTIFICATE_ANNOTATION: &str = "skep.io/certificate";
 
 /// The most lost answers in a row that a node can recover from.
 const FORMER_KEYS_MAX: usize = 8;

@@ -9,7 +9,7 @@ use skep_api::{
     admit::{self, Decoded, Validation},
     default::{self, NAMESPACE, NAMESPACE_FINALIZER},
     format::AS_STATED_SINCE,
-    validate,
+    marks, validate,
 };
 use skep_proto::request::Target;
 use skep_state::State;
@@ -69,6 +69,11 @@ pub(super) fn admit(
     if let Object::Namespace(namespace) = &mut decoded.object {
         complete(namespace);
     }
+    decoded
+        .object
+        .meta_mut()
+        .annotations
+        .remove(marks::STORED_VERSION);
     normalize::drop_redundant(&mut decoded.object);
     Ok(decoded)
 }

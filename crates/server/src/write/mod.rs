@@ -22,6 +22,7 @@ mod evict;
 mod expressions;
 mod fingerprint;
 mod formerly_dropped;
+mod marks;
 mod normalize;
 mod object_ref;
 mod options;

@@ -17,7 +17,7 @@ pub(super) fn check(
     new: &Object,
 ) -> Result<Vec<String>, Failure> {
     let kind = new.kind();
-    if !privileges::kinds().contains(&kind) {
+    if !privileges::concerns(new) {
         return Ok(Vec::new());
     }
     let ports = membership

@@ -13,7 +13,7 @@ use skep_api::{
 };
 use skep_proto::request::Subresource;
 
-use super::{Writer, admission, edit::Edit, expressions, pod, privileges, reserved, view::View};
+use super::{Writer, admission, edit::Edit, expressions, marks, pod, privileges, reserved, view::View};
 use crate::{
     clock::now, dynamic_admission::Chain, failure::Failure, image_policy, pod_security, stamp::stamp,
 };
@@ -97,6 +97,7 @@ impl<'a> Admission<'a> {
         let writer = self.writer;
         let caller = self.caller;
         match step {
+            ServerStep::Marks => return marks::admit(state, &caller.user, live, new),
             ServerStep::MutatingAdmissionWebhook => return self.mutate(new).await,
             ServerStep::ManagedFields => new.meta_mut().managed_fields = std::mem::take(&mut self.managers),
             ServerStep::MutualTls => mutual_tls::check_namespace(state, new)

@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use anyhow::{Context as _, ensure};
 use serde_json::{Value, json};
+use skep_api::marks::LACKS_OWNERS;
 use skep_api::{ObjectKey, PersistentVolume, VolumePhase, stack::DIRECTORY};
 use skep_client::{
     Context, Header, ResourceId, errors, live, reads,
@@ -17,9 +18,6 @@ use skep_volume_backup::{
 
 use super::{Restore, RestoreCounts, deviations::warn_of_changes};
 use crate::untyped::text;
-
-/// Annotation of a restored object that has yet to get its owners back, by this run or a repeated one.
-const LACKS_OWNERS: &str = "backup.skep.io/lacks-owners";
 
 /// Kinds with CEL. Expressions that were stored without a check of their types and cost come back as they were.
 const WITH_EXPRESSIONS: [&str; 5] = [

@@ -1,6 +1,7 @@
 //! Applications that the cluster pulls: from a real Git server over HTTPS and SSH, from Debian's registry, a URL and a stick.
 
 mod accounts;
+mod boundary;
 mod chart_releases;
 mod chart_sources;
 mod ciphertext;
