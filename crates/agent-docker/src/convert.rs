@@ -7,7 +7,7 @@ use bollard::models::{
     ContainerSummaryStateEnum, EndpointSettings,
 };
 use skep_agent_runtime::{Container, ContainerNetwork, RunState};
-use skep_api::Time;
+use skep_api::{Time, marks};
 
 /// Exit codes for a command that cannot be run or does not exist. Other failures to start have 128 and are the engine's
 /// own.
@@ -27,7 +27,7 @@ pub(super) fn container(found: ContainerInspectResponse) -> Container {
     Container {
         id: found.id.unwrap_or_default(),
         name: found.name.unwrap_or_default().trim_start_matches('/').to_owned(),
-        labels: config.labels.unwrap_or_default().into_iter().collect(),
+        labels: labels(config.labels),
         image: config.image.unwrap_or_default(),
         image_id: found.image.unwrap_or_default(),
         pid: state.pid.and_then(|pid| i32::try_from(pid).ok()).unwrap_or(0),
@@ -65,7 +65,7 @@ pub(super) fn summary(found: ContainerSummary) -> Option<Container> {
     Some(Container {
         id: found.id?,
         name: found.names?.first()?.trim_start_matches('/').to_owned(),
-        labels: found.labels.unwrap_or_default().into_iter().collect(),
+        labels: labels(found.labels),
         image: found.image.unwrap_or_default(),
         image_id: found.image_id.unwrap_or_default(),
         pid: 0,
@@ -73,6 +73,13 @@ pub(super) fn summary(found: ContainerSummary) -> Option<Container> {
         state,
         mounts: mounts.filter_map(|mount| Some(mount.source?.into())).collect(),
     })
+}
+
+/// Without the empty marks, which only cover those of the image.
+pub(super) fn labels(found: Option<HashMap<String, String>>) -> BTreeMap<String, String> {
+    let all = found.into_iter().flatten();
+    all.filter(|(key, value)| !(value.is_empty() && key.starts_with(marks::PREFIX)))
+        .collect()
 }
 
 /// One that was taken off its network still names it as its mode, so its networks count.
@@ -84,7 +91,8 @@ fn network(
     if mode.is_some_and(|mode| mode == "host" || mode.starts_with("container:")) {
         return ContainerNetwork::Shared;
     }
-    if labels.is_some_and(|labels| labels.contains_key(crate::stack_networks::BESIDE_POD_NETWORK)) {
+    let beside = labels.and_then(|labels| labels.get(marks::ENGINE_BESIDE_POD_NETWORK));
+    if beside.is_some_and(|value| !value.is_empty()) {
         return ContainerNetwork::Own;
     }
     let mut names = networks.unwrap_or_default().into_keys();

@@ -16,7 +16,7 @@ use skep_agent_runtime::{ContainerId, ContainerSpec, Mount, NetworkMode, PortMap
 use skep_api::IoLimits;
 
 use super::{
-    error, images,
+    error, images, lifecycle,
     lost_exits::STOP_TIMEOUT_MIN,
     resources::{CPU_PERIOD, memory, quota},
     stack_networks, storage,
@@ -42,12 +42,31 @@ pub(super) async fn create(
     body.image = Some(images::local_name(client, &spec.image).await?);
     match client.create_container(Some(options), body).await {
         Ok(created) => {
+            check_image(client, spec, &created.id).await?;
             warnings.add(Some(&created.id), created.warnings);
             Ok(created.id)
         }
         Err(failure) if error::status(&failure) == Some(409) => find_same(client, spec, failure).await,
         Err(failure) => Err(error::from(failure)),
     }
+}
+
+/// A pull for another pod may have moved the tag since the image's user and labels were read. Creating by id instead would
+/// leave `docker ps` without the images' names.
+async fn check_image(client: &Client, spec: &ContainerSpec, id: &str) -> Result<(), RuntimeError> {
+    if spec.image_id.is_empty() || spec.image_id == spec.image {
+        return Ok(());
+    }
+    let failure = match client.inspect_container(id, None).await {
+        Ok(found) if found.image.as_ref() == Some(&spec.image_id) => return Ok(()),
+        Ok(_) => RuntimeError::NotFound(format!(
+            "{} stands for another image than a moment ago, which has to be checked first",
+            spec.image
+        )),
+        Err(failure) => error::from(failure),
+    };
+    lifecycle::remove(client, id).await?;
+    Err(failure)
 }
 
 async fn find_same(

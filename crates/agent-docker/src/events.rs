@@ -29,7 +29,7 @@ pub(super) async fn activity(
             action => ActivityKind::Exec(action.strip_prefix("exec_start: ")?.to_owned()),
         };
         Some(Activity {
-            labels: message.actor?.attributes?.into_iter().collect(),
+            labels: convert::labels(Some(message.actor?.attributes?)),
             kind,
         })
     };
@@ -73,11 +73,8 @@ fn event(message: EventMessage) -> Option<ContainerEvent> {
         _ => return None,
     };
     let actor = message.actor?;
-    let attributes = actor.attributes.unwrap_or_default();
-    let labels = attributes
-        .into_iter()
-        .filter(|(name, _)| !NOT_LABELS.contains(&name.as_str()))
-        .collect();
+    let mut labels = convert::labels(actor.attributes);
+    labels.retain(|name, _| !NOT_LABELS.contains(&name.as_str()));
     Some(ContainerEvent {
         id: actor.id?,
         labels,

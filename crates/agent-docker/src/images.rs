@@ -124,6 +124,7 @@ fn from_inspect(found: ImageInspect) -> ImageInfo {
         entrypoint: config.entrypoint.unwrap_or_default(),
         command: config.cmd.unwrap_or_default(),
         volumes: config.volumes.unwrap_or_default(),
+        label_keys: config.labels.unwrap_or_default().into_keys().collect(),
         health: health_check(config.healthcheck.unwrap_or_default()),
     }
 }

@@ -10,6 +10,7 @@ use bollard::{
     query_parameters::InspectNetworkOptions,
 };
 use skep_agent_runtime::{ContainerSpec, NetworkMode, RuntimeError};
+pub(super) use skep_api::marks::ENGINE_BESIDE_POD_NETWORK as BESIDE_POD_NETWORK;
 use skep_api::{
     Cidr,
     stack::{EngineNetwork, STACK},
@@ -17,9 +18,6 @@ use skep_api::{
 use tokio::sync::Mutex;
 
 use super::{error, network};
-
-/// Container label: the agent connects it to the pod network, although it is on networks of the engine.
-pub(super) const BESIDE_POD_NETWORK: &str = "skep.io/engine-networks";
 
 /// Docker before 28 ignores it.
 const INTERFACE_NAME: &str = "com.docker.network.endpoint.ifname";

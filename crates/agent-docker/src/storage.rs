@@ -18,10 +18,9 @@ use skep_sys::Locked;
 use tokio::task::spawn_blocking;
 use tokio_util::io::{StreamReader, SyncIoBridge};
 
-use super::{Docker, error, lifecycle};
+use skep_api::marks::ENGINE_VOLUME;
 
-/// Label of a volume: its [`EngineVolume::owner`]. The engine never changes the labels of a volume that exists.
-const OWNER: &str = "skep.io/volume";
+use super::{Docker, error, lifecycle};
 
 #[async_trait]
 impl EngineStorage for Docker {
@@ -30,7 +29,7 @@ impl EngineStorage for Docker {
             name: Some(volume.name.clone()),
             driver: Some(volume.driver.clone()),
             driver_opts: Some(volume.options.clone().into_iter().collect()),
-            labels: Some([(OWNER.to_owned(), volume.owner.clone())].into()),
+            labels: Some([(ENGINE_VOLUME.to_owned(), volume.owner.clone())].into()),
             ..VolumeCreateRequest::default()
         };
         self.client()
@@ -73,7 +72,7 @@ impl EngineStorage for Docker {
             Err(failure) => return lifecycle::unless_gone(Err(failure)),
         };
         let is_own = labels
-            .get(OWNER)
+            .get(ENGINE_VOLUME)
             .is_some_and(|creator| claim_uid(creator) == claim_uid(&volume.owner));
         if volume.name != volume.owner && !is_own {
             return Ok(());

@@ -15,6 +15,9 @@ pub struct ContainerSpec {
     pub labels: BTreeMap<String, String>,
     /// Name or id of an image that the engine has.
     pub image: String,
+    /// The id of the image that was checked. If `image` has come to stand for another, the creation fails with
+    /// [`crate::RuntimeError::NotFound`]. Empty for any.
+    pub image_id: String,
     /// Replaces the image's entry point where not empty.
     pub entrypoint: Vec<String>,
     /// Replaces the image's command where not empty (and clears it where `entrypoint` is set).

@@ -132,4 +132,6 @@ pub struct ImageInfo {
     pub volumes: Vec<String>,
     /// Its `HEALTHCHECK`.
     pub health: skep_api::stack::HealthCheck,
+    /// The keys of its `LABEL`s. The engine gives a container each of them that its creation does not set.
+    pub label_keys: Vec<String>,
 }

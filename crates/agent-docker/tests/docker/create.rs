@@ -115,3 +115,33 @@ async fn the_root_directory_can_be_mounted_without_a_stated_propagation() {
         .await
         .expect("the engine takes the mount");
 }
+
+#[tokio::test]
+async fn a_name_that_stands_for_another_image_than_the_checked_one_creates_nothing() {
+    let engine = Engine::new().await;
+    let mut spec = engine.script("true");
+    spec.image_id = format!("sha256:{}", "0".repeat(64));
+    let error = engine.docker.create(&spec).await.expect_err("the tag has moved");
+    assert!(matches!(error, RuntimeError::NotFound(_)), "{error}");
+    assert_eq!(
+        engine.docker.containers(&engine.labels()).await.expect("a list"),
+        []
+    );
+
+    let image = engine.docker.image(&spec.image).await.expect("an answer");
+    spec.image_id = image.expect("the image").id;
+    engine.docker.create(&spec).await.expect("it is made");
+}
+
+#[tokio::test]
+async fn a_mark_that_is_covered_reads_as_absent() {
+    let engine = Engine::new().await;
+    let mut spec = engine.script("true");
+    spec.labels
+        .insert(skep_api::marks::ENGINE_SHIM.to_owned(), String::new());
+    let id = engine.docker.create(&spec).await.expect("it is made");
+    let listed = engine.docker.containers(&engine.labels()).await.expect("a list");
+    let found = engine.docker.container(&id).await.expect("an answer");
+    assert_eq!(listed[0].labels, engine.labels());
+    assert_eq!(found.expect("the container").labels, engine.labels());
+}

@@ -8,16 +8,7 @@ use skep_api::{
     stack::{self, ContainerOptions, Lifetime},
 };
 
-use super::{absolute, label};
-
-/// The agent, Compose and Swarm find their own containers by labels that begin like these.
-const RESERVED_LABELS: [&str; 5] = [
-    "skep.io/",
-    "io.kubernetes.",
-    "com.docker.compose.",
-    "com.docker.stack.",
-    "com.docker.swarm.",
-];
+use super::{absolute, foreign_labels::is_reserved, label};
 
 /// Completes a container whose mounts are final. Returns the names of the volumes that it has got for its image.
 pub fn apply_options(
@@ -27,7 +18,7 @@ pub fn apply_options(
     image: &ImageInfo,
 ) -> Vec<String> {
     let mut labels = options.labels;
-    labels.retain(|name, _| !RESERVED_LABELS.iter().any(|prefix| name.starts_with(prefix)));
+    labels.retain(|name, _| !is_reserved(name));
     spec.labels.extend(labels);
     spec.groups.extend(options.groups);
     spec.init = options.init;

@@ -21,6 +21,7 @@ pub fn container(pod: &Pod, container: &Container, inputs: &Inputs<'_>) -> Resul
         name: container_name(pod, &container.name, inputs.attempt),
         labels: labels::labels(pod, Some(container), inputs),
         image: container.image.clone(),
+        image_id: inputs.image.id.clone(),
         entrypoint,
         command,
         env: inputs

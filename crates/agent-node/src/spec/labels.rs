@@ -8,40 +8,15 @@ use super::{ContainerKind, Inputs, container_hash};
 
 /// The labels' names.
 pub mod label {
-    /// The cluster's id.
-    pub const CLUSTER: &str = "skep.io/cluster";
-    /// The node's name.
-    pub const NODE: &str = "skep.io/node";
-    /// The pod's uid.
-    pub const POD_UID: &str = "skep.io/pod-uid";
-    /// The pod's name.
-    pub const POD_NAME: &str = "skep.io/pod-name";
-    /// The pod's namespace.
-    pub const POD_NAMESPACE: &str = "skep.io/pod-namespace";
-    /// The pod's address; absent on the node's network.
-    pub const POD_ADDRESS: &str = "skep.io/pod-address";
-    /// Seconds the pod's containers have to end.
-    pub const GRACE_SECONDS: &str = "skep.io/termination-grace-seconds";
-    /// The container's name within the pod; empty for a holder.
-    pub const CONTAINER_NAME: &str = "skep.io/container-name";
-    /// `init`, `app`, `holder` or `ephemeral`.
-    pub const CONTAINER_KIND: &str = "skep.io/container-kind";
-    /// How often the container was started before.
-    pub const ATTEMPT: &str = "skep.io/attempt";
-    /// [`crate::spec::container_hash`] of the container.
-    pub const SPEC_HASH: &str = "skep.io/spec-hash";
-    /// The pod's devices and CPUs, as JSON: ids by container and resource; absent where it has none.
-    pub const DEVICES: &str = "skep.io/devices";
-    /// CPUs that the container was made for; absent where it may run on any.
-    pub const CPUS: &str = "skep.io/cpus";
-    /// The health check that gives the container's probes, as JSON; absent if the pod states them.
-    pub const HEALTH_CHECK: &str = "skep.io/health-check";
-    /// The paths of the image's volumes that outlast the container, as JSON; absent if there are none.
-    pub const IMAGE_VOLUMES: &str = "skep.io/image-volumes";
-    /// The shim's number in the pod's namespace and the workload's uid, as `NUMBER/UID`; absent with a shim of its own.
-    pub const SHIM: &str = "skep.io/shim";
-    /// On a network: the data directory of the agent that made it.
-    pub const DATA_DIR: &str = "skep.io/data-dir";
+    pub use skep_api::marks::{
+        ENGINE_ATTEMPT as ATTEMPT, ENGINE_CLUSTER as CLUSTER, ENGINE_CONTAINER_KIND as CONTAINER_KIND,
+        ENGINE_CONTAINER_NAME as CONTAINER_NAME, ENGINE_CPUS as CPUS, ENGINE_DATA_DIR as DATA_DIR,
+        ENGINE_DEVICES as DEVICES, ENGINE_GRACE_SECONDS as GRACE_SECONDS,
+        ENGINE_HEALTH_CHECK as HEALTH_CHECK, ENGINE_IMAGE_VOLUMES as IMAGE_VOLUMES, ENGINE_NODE as NODE,
+        ENGINE_POD_ADDRESS as POD_ADDRESS, ENGINE_POD_NAME as POD_NAME,
+        ENGINE_POD_NAMESPACE as POD_NAMESPACE, ENGINE_POD_UID as POD_UID, ENGINE_SHIM as SHIM,
+        ENGINE_SPEC_HASH as SPEC_HASH,
+    };
 }
 
 /// The labels that every container of this node of this cluster carries: what to list and watch by.

@@ -145,8 +145,8 @@ impl Devices {
     }
 
     /// Restores a pod's devices from a container's label; those allocated to another pod by now are skipped.
-    pub(crate) fn restore(&self, uid: &str, label: &str) {
-        let Some(devices) = PodDevices::parse(label) else {
+    pub(crate) fn restore(&self, uid: &str, label: &str, pod: Option<&skep_api::Pod>) {
+        let Some(devices) = PodDevices::parse(label).and_then(|devices| devices.requested_by(pod)) else {
             return;
         };
         let mut ledger = self.lock();

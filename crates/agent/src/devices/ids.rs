@@ -25,6 +25,23 @@ impl PodDevices {
         (!devices.containers.is_empty()).then_some(devices)
     }
 
+    /// Without the resources that the pod does not ask for, if it is known: a container that an earlier release has made may have
+    /// its image's label. `None` if nothing is left.
+    pub(crate) fn requested_by(mut self, pod: Option<&skep_api::Pod>) -> Option<Self> {
+        let Some(pod) = pod else { return Some(self) };
+        let is_requested = |resource: &str| {
+            let mut containers = pod.spec.init_containers.iter().chain(&pod.spec.containers);
+            containers.any(|one| {
+                one.resources.limits.contains_key(resource) || one.resources.requests.contains_key(resource)
+            })
+        };
+        self.containers.retain(|_, ids| {
+            ids.retain(|resource, _| is_requested(resource));
+            !ids.is_empty()
+        });
+        (!self.containers.is_empty()).then_some(self)
+    }
+
     /// Serializes the label.
     pub(crate) fn to_label(&self) -> String {
         serde_json::to_string(self).expect("names and ids are a document")

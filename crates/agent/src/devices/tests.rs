@@ -85,6 +85,22 @@ fn a_pod_gets_all_or_nothing_and_the_error_has_how_many_are_left() {
 }
 
 #[test]
+fn a_label_restores_only_resources_that_its_pod_asks_for() {
+    let pod = json!({"spec": {"containers": [{"name": "c0", "resources": {"limits": {"x.io/d": "1"}}}]}});
+    let pod: Pod = skep_api::FromValue::from_value(pod).unwrap();
+    let restored = |label| {
+        let devices = super::PodDevices::parse(label)?.requested_by(Some(&pod));
+        devices.map(|devices| devices.to_label())
+    };
+    let own = r#"{"c0":{"x.io/d":["a"]}}"#;
+    assert_eq!(
+        restored(r#"{"c0":{"x.io/d":["a"],"x.io/scale":["s"]}}"#).as_deref(),
+        Some(own)
+    );
+    assert_eq!(restored(r#"{"c0":{"x.io/scale":["s"]}}"#), None);
+}
+
+#[test]
 fn an_agents_restart_restores_allocations_without_duplicates() {
     let mut before = ledger(&["a", "b"]);
     let wants = requesting(&[1], &[]);

@@ -4,11 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+pub use crate::marks::IMAGE_PINS;
 use crate::{Container, ObjectMeta, image::Reference, is_default};
-
-/// Pod annotation: an [`ImagePin`] for each container by name, as JSON. On a workload, it is copied to new pods whose template
-/// has none: that pins a running service without a restart.
-pub const IMAGE_PINS: &str = "skep.io/image-pins";
 
 /// One meaning of a tag. It has an id, a digest, or both.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,10 +33,10 @@ impl ImagePin {
         serde_json::from_str(annotation).unwrap_or_default()
     }
 
-    /// The pin that holds for a container of this pod.
+    /// The pin that holds for a container of this pod. None holds for a digest, which has one meaning.
     pub fn of(pod: &ObjectMeta, container: &Container) -> Option<Self> {
         let pin = Self::parse_all(pod.annotations.get(IMAGE_PINS)?).remove(&container.name)?;
-        (pin.image == container.image).then_some(pin)
+        (pin.image == container.image && !pin.image.contains('@')).then_some(pin)
     }
 
     /// True if both stand for the same content. Ids differ between platforms, and between the engine's image stores.

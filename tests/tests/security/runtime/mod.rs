@@ -1,7 +1,8 @@
-//! The Pod Security Standards and runtime alerts, on a real engine.
+//! The Pod Security Standards, the claims of pods and images, and runtime alerts, on a real engine.
 #![expect(clippy::unwrap_used, reason = "in a test, what must work is unwrapped")]
 
 mod alerts;
+mod claims;
 mod standards;
 
 use std::{fs, time::Duration};

@@ -3,6 +3,7 @@
 use std::{collections::BTreeSet, fs, io, os::unix::fs::PermissionsExt, path::Path, time::Duration};
 
 use nix::sys::stat::{Mode, SFlag, mknod};
+pub(crate) use skep_api::marks::ENGINE_DEVICE_FILES as ATTACHMENT_LABEL;
 use skep_api::{
     HostDevice, Pod,
     stack::{self, ContainerOptions, Restart},
@@ -14,9 +15,6 @@ use super::{
     scan::{DeviceFile, below},
 };
 use crate::devices::{Edits, grant::variable, pool::whole};
-
-/// Label with the instances of the device files that a run was created with.
-pub(crate) const ATTACHMENT_LABEL: &str = "skep.io/device-files";
 
 const GRACE_SECONDS: i32 = 2;
 

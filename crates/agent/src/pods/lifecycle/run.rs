@@ -5,27 +5,16 @@ use std::{borrow::Cow, collections::BTreeMap};
 use serde::de::DeserializeOwned;
 use skep_agent_node::spec::{ContainerKind, ContainerLabels, label};
 use skep_agent_runtime::{Container, ContainerId, ContainerNetwork, RunState};
+pub(crate) use skep_api::marks::{
+    ENGINE_CRASHES as CRASHES_LABEL, ENGINE_IMAGE as IMAGE_LABEL, ENGINE_RESOURCES as RESOURCES_LABEL,
+    ENGINE_ROUND as ROUND_LABEL, ENGINE_SANDBOX as SANDBOX_LABEL,
+};
 use skep_api::{ContainerUser, FromValue, ResourceRequirements, Time, stack::HealthCheck};
 
 use crate::devices::ATTACHMENT_LABEL;
 
 /// The container name of a pod's holder.
 pub(crate) const HOLDER: &str = "POD";
-
-/// Label with the number of consecutive crashes before this run, so that the backoff survives a restart of the agent.
-pub(crate) const CRASHES_LABEL: &str = "skep.io/crashes";
-
-/// Label with the [`super::sandbox`] in which a run was started.
-pub(crate) const SANDBOX_LABEL: &str = "skep.io/sandbox";
-
-/// Label with the [`super::round`] of a run, unless that is 0.
-pub(crate) const ROUND_LABEL: &str = "skep.io/round";
-
-/// Label with the image as the pod states it; the engine may know it by another name.
-pub(crate) const IMAGE_LABEL: &str = "skep.io/image";
-
-/// Label with the requests and limits that a run was created with, as JSON.
-pub(crate) const RESOURCES_LABEL: &str = "skep.io/resources";
 
 /// A run of a container. Each restart is a new run with the next attempt number.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -157,7 +157,8 @@ impl Manager {
                     Some((started(container), container.labels.get(label::DEVICES)?))
                 });
                 if let Some((_, label)) = labels.max() {
-                    self.handles.devices.restore(uid, label);
+                    let pod = self.pods.get(uid).map(|assigned| &*assigned.pod);
+                    self.handles.devices.restore(uid, label, pod);
                 }
             }
         }

@@ -93,7 +93,7 @@ pub(super) async fn container(
     );
     let inputs = Inputs { grant, ..inputs };
     let mut spec = spec::container(pod, container, &inputs).map_err(|error| error.to_string())?;
-    let is_untagged = options.is_some() && image.names.is_empty() && !image.id.is_empty();
+    let is_untagged = image.names.is_empty() && !image.id.is_empty();
     if is_untagged || image_policy::is_pinned_here(job, container) || lacks_tag(&image, &container.image) {
         // The engine's tag may stand for another image than the checked or pinned one, or than in the cluster.
         spec.image.clone_from(&image.id);
@@ -128,6 +128,12 @@ pub(super) async fn container(
     spec.flat_mounts = flat_mounts(job, container, &spec);
     selinux::label_mounts(job, container, &spec).await?;
     edits.apply(&mut spec);
+    for reader in spec::cover_image_labels(&mut spec, pod, &image) {
+        let message = format!(
+            "The image's labels for {reader} have no effect: only a container with such a label of its own instructs that program"
+        );
+        job.emit_event(name, true, "ImageLabelsIgnored", message);
+    }
     Ok(spec)
 }
 

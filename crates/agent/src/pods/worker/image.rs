@@ -115,18 +115,45 @@ async fn find_pinned(job: &Job, container: &Container, pin: &ImagePin) -> Result
     if let Some(id) = &recorded
         && let Some(info) = by_id(job, container, id).await?
     {
+        check_other_tags(job, container, &info).await?;
         return Ok(present(job, container, info));
     }
-    // A policy has judged the name, and the author of a pod may write any id beside it.
-    let is_allowed = |info: &ImageInfo| !image_policy::is_enforced(job) || is_of_repository(info, &pin.image);
+    // Admission has judged the name, and the author of a pod may write any id beside it. An image whose tag has moved on has no name.
+    let is_allowed = |info: &ImageInfo| {
+        is_of_repository(info, &pin.image) || info.names.is_empty() && !image_policy::is_enforced(job)
+    };
     let info = match by_id(job, container, &pin.id).await?.filter(is_allowed) {
         Some(info) => present(job, container, info),
         None => fetch_pinned(job, container, pin, recorded.as_ref() == Some(&pin.id)).await?,
     };
+    check_other_tags(job, container, &info).await?;
     if is_of_repository(&info, &pin.image) {
         record.write(info.id.clone()).await;
     }
     Ok(info)
+}
+
+/// A pinned image that has other tags than the container's has to pass the policies under one of them.
+async fn check_other_tags(job: &Job, container: &Container, info: &ImageInfo) -> Result<(), Problem> {
+    if !lacks_tag(info, &container.image) {
+        return Ok(());
+    }
+    let is_tag = |name: &&String| {
+        let name = name.parse::<Reference>();
+        name.is_ok_and(|name| name.digest().is_none() && is_in_repository(&name, &container.image))
+    };
+    let mut refusal = None;
+    for tag in info.names.iter().filter(is_tag) {
+        match image_policy::decide(job, tag).await.refusal() {
+            Some(violation) => refusal = Some(format!("{} is pinned to {tag}: {violation}", container.image)),
+            None => return Ok(()),
+        }
+    }
+    let Some(message) = refusal else {
+        return Ok(());
+    };
+    job.emit_event(&container.name, true, image_policy::REASON, message.clone());
+    Err(Problem::new(image_policy::REASON, message))
 }
 
 async fn by_id(job: &Job, container: &Container, id: &str) -> Result<Option<ImageInfo>, Problem> {
@@ -199,9 +226,13 @@ fn is_of_repository(info: &ImageInfo, image: &str) -> bool {
         .names
         .iter()
         .filter_map(|name| name.parse::<Reference>().ok());
+    names.any(|name| is_in_repository(&name, image))
+}
+
+fn is_in_repository(name: &Reference, image: &str) -> bool {
     image
         .parse::<Reference>()
-        .is_ok_and(|image| names.any(|name| name.repository() == image.repository()))
+        .is_ok_and(|image| name.repository() == image.repository())
 }
 
 async fn find(job: &Job, container: &Container) -> Result<ImageInfo, Problem> {

@@ -29,11 +29,24 @@ struct Assigned<'a> {
 
 /// Queries a registry only for a pod that is older than a policy or a key.
 pub(super) async fn check(job: &Job, container: &Container) -> Result<PolicyDecision, Problem> {
+    let verdict = decide(job, &container.image).await;
+    let Some(violation) = verdict.refusal() else {
+        return Ok(verdict);
+    };
+    let mut message = violation.to_string();
+    if is_pinned_here(job, container) {
+        message.push_str("; the pod is older than the policy: replace it, as with `skep rollout restart`");
+    }
+    job.emit_event(&container.name, true, REASON, message.clone());
+    Err(Problem::new(REASON, message))
+}
+
+/// The verdict of the enforced policies on a name.
+pub(super) async fn decide(job: &Job, image: &str) -> PolicyDecision {
     let assigned = Assigned::of(job);
-    let image = &container.image;
     let policies = assigned.policies(image);
     if policies.is_empty() {
-        return Ok(PolicyDecision::default());
+        return PolicyDecision::default();
     }
     let checker = Checker {
         policies: &policies,
@@ -49,16 +62,7 @@ pub(super) async fn check(job: &Job, container: &Container) -> Result<PolicyDeci
         source: &source,
         deadline: Instant::now() + LOOKUP_TIMEOUT,
     };
-    let verdict = Box::pin(checker.check(image, Some(lookup))).await;
-    let Some(violation) = verdict.refusal() else {
-        return Ok(verdict);
-    };
-    let mut message = violation.to_string();
-    if is_pinned_here(job, container) {
-        message.push_str("; the pod is older than the policy: replace it, as with `skep rollout restart`");
-    }
-    job.emit_event(&container.name, true, REASON, message.clone());
-    Err(Problem::new(REASON, message))
+    Box::pin(checker.check(image, Some(lookup))).await
 }
 
 /// True if [`check`] chooses the container's digest, since admission did not.
