@@ -1,9 +1,6 @@
 //! The process of a pull, from its input to its response.
 
-use std::{
-    fs, io,
-    sync::{Arc, Mutex},
-};
+use std::{fs, io, sync::Arc};
 
 use anyhow::Context as _;
 use nix::sys::resource::Resource;
@@ -11,7 +8,12 @@ use skep_client::errors::one_line;
 use skep_deploy::redact::Redactor;
 use skep_deploy_pull_plan::{Access, Outcome, PullResponse, PullSpec, Work};
 
-use crate::{frame, reporter::QuietReporter, source, work::work_in_cluster};
+use crate::{
+    frame,
+    reporter::{QuietReporter, hide_all, redact},
+    source,
+    work::work_in_cluster,
+};
 
 /// For this process and for each that it starts.
 const PROCESSOR_SECONDS_MAX: u64 = 120;
@@ -28,6 +30,7 @@ pub async fn run() -> anyhow::Result<String> {
     let line = io::stdin().lines().next().transpose()?.unwrap_or_default();
     let spec: PullSpec = serde_json::from_str(&line)
         .context("this command is for servers: `skep app sync` has a source pulled")?;
+    hide_all(secrets_of(&spec));
     limit(&spec)?;
     source::prepare_directory(&spec.directory)?;
     let response = match &spec.work {
@@ -45,7 +48,15 @@ pub async fn run() -> anyhow::Result<String> {
     // Only if they are empty: a revision may wait there.
     fs::remove_dir(spec.directory.join("tree")).ok();
     fs::remove_dir(&spec.directory).ok();
-    Ok(serde_json::to_string(&response?)?)
+    let response = response.map_err(|error| anyhow::anyhow!(redact(&one_line(&error))))?;
+    Ok(serde_json::to_string(&response)?)
+}
+
+fn secrets_of(spec: &PullSpec) -> Redactor {
+    let files = spec.values.iter().flat_map(|values| values.values());
+    Redactor::of(files.chain(&spec.secret_texts))
+        .with_values(&spec.secret_texts)
+        .with_values(&spec.age_keys)
 }
 
 /// Takes all temporary files, so that the next run removes those of a process that was killed: a chart's values may be decrypted.
@@ -75,24 +86,13 @@ fn limit(spec: &PullSpec) -> anyhow::Result<()> {
 
 /// The causes go into the application's status, its events and the server's log.
 async fn redacted_work(spec: &PullSpec, work: &Work, access: &Access) -> anyhow::Result<PullResponse> {
-    let reporter = Arc::new(QuietReporter {
-        redactor: Redactor::of(
-            spec.values
-                .iter()
-                .flat_map(|values| values.values())
-                .chain(&spec.secret_texts),
-        )
-        .with_values(&spec.secret_texts)
-        .with_values(&spec.age_keys),
-        warnings: Mutex::default(),
-    });
+    let reporter = Arc::new(QuietReporter::default());
     let ctx = frame::connect(&spec.directory, access, &spec.namespace, reporter.clone())?;
-    let outcome = match Box::pin(work_in_cluster(&ctx, spec, work)).await {
-        Ok(Outcome::Rejected(why)) => Outcome::Rejected(ctx.redact(&why)),
-        Ok(Outcome::Unapplied(why)) => Outcome::Unapplied(ctx.redact(&why)),
-        Ok(Outcome::Progressing(why)) => Outcome::Progressing(ctx.redact(&why)),
-        Ok(outcome) => outcome,
-        Err(error) => anyhow::bail!(ctx.redact(&one_line(&error))),
+    let outcome = match Box::pin(work_in_cluster(&ctx, spec, work)).await? {
+        Outcome::Rejected(why) => Outcome::Rejected(redact(&why)),
+        Outcome::Unapplied(why) => Outcome::Unapplied(redact(&why)),
+        Outcome::Progressing(why) => Outcome::Progressing(redact(&why)),
+        outcome => outcome,
     };
     if !matches!(outcome, Outcome::Installed { .. } | Outcome::Rejected(_)) {
         source::persist(&spec.directory)?;

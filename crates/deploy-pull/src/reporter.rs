@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeSet,
     io::{self, Write},
-    sync::Mutex,
+    sync::{LazyLock, Mutex},
 };
 
 use skep_client::{Meter, Reporter};
@@ -16,14 +16,13 @@ const WARNING: &str = "Warning: ";
 /// Bounds the warnings of one event, counted as the lines that a command would print.
 const WARNINGS_BYTES_MAX: usize = 2000;
 
-/// Secret values besides those of the site's files. A process serves one application.
-static HIDDEN: Mutex<Vec<String>> = Mutex::new(Vec::new());
+/// Every message of the process passes it. A process serves one application.
+static REDACTOR: LazyLock<Mutex<Redactor>> = LazyLock::new(Mutex::default);
 
 /// Drops progress, writes the causes of a failure to standard error, and collects warnings for the response.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct QuietReporter {
-    pub redactor: Redactor,
-    pub warnings: Mutex<BTreeSet<String>>,
+    warnings: Mutex<BTreeSet<String>>,
 }
 
 impl QuietReporter {
@@ -52,16 +51,14 @@ impl Reporter for QuietReporter {
     fn note(&self, line: &str) {
         // Errors about single documents come before the error that sums them up.
         if line.starts_with("error") || line.starts_with("Error") || line.contains(": error: ") {
-            write_stderr(&format!("{}\n", self.redact(line)));
+            write_stderr(&format!("{}\n", redact(line)));
         } else if let Some(warning) = line.strip_prefix(WARNING) {
-            self.warnings.locked().insert(self.redact(warning));
+            self.warnings.locked().insert(redact(warning));
         }
     }
 
     fn redact(&self, message: &str) -> String {
-        let hidden = HIDDEN.locked();
-        // Unless they are hidden in one pass, a short value would break up a longer one that contains it.
-        self.redactor.with_values(&hidden).redact(message)
+        redact(message)
     }
 
     fn meter(&self, _: &str) -> Meter {
@@ -71,11 +68,26 @@ impl Reporter for QuietReporter {
 
 /// Hides a value in all later messages.
 pub(crate) fn hide(value: &str) {
-    HIDDEN.locked().push(value.to_owned());
+    hide_all(Redactor::default().with_values(&[value.to_owned()]));
+}
+
+/// Hides the values of a redactor in all later messages.
+pub(crate) fn hide_all(values: Redactor) {
+    REDACTOR.locked().merge(values);
+}
+
+/// The message without the hidden values.
+pub(crate) fn redact(message: &str) -> String {
+    REDACTOR.locked().redact(message)
+}
+
+/// Writes the errors and warnings of a Compose file, which quote its text with the variables filled in.
+pub(crate) fn write_diagnostics(text: &str) {
+    write_stderr(&REDACTOR.locked().with_parts().redact(text));
 }
 
 /// Escapes control characters, as the text quotes a source that is not trusted.
-pub(crate) fn write_stderr(text: &str) {
+fn write_stderr(text: &str) {
     io::stderr().write_all(terminal::escape(text).as_bytes()).ok();
 }
 
@@ -85,10 +97,7 @@ mod tests {
 
     #[test]
     fn warnings_are_sorted_escaped_and_bounded() {
-        let reporter = QuietReporter {
-            redactor: Redactor::of(std::iter::empty::<&String>()),
-            warnings: Mutex::default(),
-        };
+        let reporter = QuietReporter::default();
         reporter.note("progress");
         for warning in ["c\x1b", "b", "b", &"a".repeat(WARNINGS_BYTES_MAX)] {
             reporter.note(&format!("{WARNING}{warning}"));

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use semver::Version;
+use skep_api::marks::PULLED;
 use skep_api::{Upgrade, UpgradePhase, UpgradeSpec};
 use skep_client::{Context, reads::list};
 use skep_deploy::upgrade::{check_formats, check_nodes, find, new_upgrade, push, replace};
@@ -10,9 +11,6 @@ use skep_deploy_bundle::{Bundle, Tool};
 use skep_deploy_pull_plan::Outcome;
 use skep_image_registry::{CopyOptions, Plan};
 use skep_upgrade::MANUAL_INSTALL;
-
-/// Annotation of an Upgrade that a pull has started.
-const PULLED: &str = "skep.io/pulled";
 
 /// `None` once the cluster needs nothing of the programs in a bundle or its bases.
 ///

@@ -37,6 +37,25 @@ impl Redactor {
         redactor
     }
 
+    /// Also hides the values of the other.
+    pub fn merge(&mut self, other: Self) {
+        self.0.extend(other.0);
+        self.0.sort_by_key(|value| Reverse(value.len()));
+    }
+
+    /// Also hides the parts of each value, for the messages of a parser that splits at punctuation, as that of Compose's `ports`.
+    pub fn with_parts(&self) -> Self {
+        let parts = self
+            .0
+            .iter()
+            .flat_map(|value| value.split(|letter: char| !letter.is_alphanumeric()));
+        let mut redactor = self.clone();
+        redactor.merge(Self(Vec::from_iter(
+            parts.filter(|part| part.len() >= LENGTH_MIN).map(str::to_owned),
+        )));
+        redactor
+    }
+
     /// Replaces each value by `***`.
     pub fn redact(&self, message: &str) -> String {
         self.0

@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::marks;
 use crate::{
     ChartSource, DirectoryOptions, GitSource, HelmOptions, Kind, NotationTrust, ObjectKey, Schedule,
     SourceType, SubstituteReference, Time, duration, is_default,
@@ -194,9 +195,9 @@ pub struct SourceStatus {
 
 impl ApplicationSource {
     /// Annotation of an Application: a new value has the source polled now.
-    pub const CHECK: &str = "skep.io/check";
+    pub const CHECK: &str = marks::CHECK;
     /// Annotation: a new value has the source's revision installed now, regardless of the window and earlier attempts.
-    pub const SYNC: &str = "skep.io/sync";
+    pub const SYNC: &str = marks::SYNC;
 
     /// The field with the source's location, and its value.
     pub fn location(&self) -> (&'static str, &str) {
@@ -218,8 +219,10 @@ impl ApplicationSource {
 
     /// True if this entry of `skep.io/allow-sources` allows the location.
     pub fn is_allowed_by(entry: &str, location: &str) -> bool {
-        // Dots, encoded or not, could lead up again.
-        let is_below = |rest: &str| entry.ends_with('/') && !rest.contains('%') && !location.contains("..");
+        // Dots could lead up again: also encoded ones, and those with a tab or line break between them, which parsers of URLs drop.
+        let is_disguised = |letter: char| letter == '%' || letter.is_control();
+        let is_below =
+            |rest: &str| entry.ends_with('/') && !rest.contains(is_disguised) && !location.contains("..");
         entry == "*"
             || entry == location
             || entry.strip_suffix('/') == Some(location)

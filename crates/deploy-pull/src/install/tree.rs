@@ -19,7 +19,7 @@ use skep_deploy_render::{
 
 use super::Pull;
 use crate::{
-    reporter::{hide, write_stderr},
+    reporter::{hide, write_diagnostics},
     source::{
         lfs,
         snapshot::{self, Snapshot},
@@ -173,7 +173,7 @@ impl Pull<'_> {
         self.check_keys(&["variables.env".to_owned()])?;
         let name = &self.spec.namespace;
         let variables = self.value("variables.env").unwrap_or_default();
-        let loaded = load_confined(path, root, name, &variables, write_stderr)?;
+        let loaded = load_confined(path, root, name, &variables, write_diagnostics)?;
         ensure!(
             loaded.project.builds().is_empty(),
             "a service has `build`, and a server builds no images: push the image, and name it"

@@ -13,7 +13,7 @@ use skep_image_registry::NamedImages;
 
 use crate::{
     chart,
-    reporter::write_stderr,
+    reporter::write_diagnostics,
     source::{Fetcher, lfs, snapshot::takes_snapshot},
 };
 
@@ -62,7 +62,7 @@ fn compose(spec: &PullSpec, root: &Path) -> anyhow::Result<Vec<Value>> {
         root,
         &spec.namespace,
         variables.map_or("", String::as_str),
-        write_stderr,
+        write_diagnostics,
     )?;
     let options = Options {
         name: spec.namespace.clone(),

@@ -1,7 +1,7 @@
 //! Charts in Helm repositories and in registries.
 
 use anyhow::{Context as _, bail, ensure};
-use skep_api::{Application, ChartSource, VersionRange};
+use skep_api::{Application, ApplicationSource, ChartSource, VersionRange};
 use skep_deploy_pull_plan::{ChartVersion, PullSpec, is_sync_requested};
 use skep_image_registry::{Reference, Remote, digest_of, fetch_manifest, read_blob};
 
@@ -74,7 +74,7 @@ pub(super) async fn download(
     } else {
         index.url(chosen.url)?
     };
-    if !is_same_host(&index.url("")?, &url) {
+    if !belongs_to(spec, &index.url("")?, repository, &url) {
         super::check_allowed(spec, &url)?;
     }
     let package = match url.strip_prefix(OCI) {
@@ -90,6 +90,22 @@ pub(super) async fn download(
         );
     }
     Ok((chosen.revision(repository), package))
+}
+
+/// True if a package that an index names needs no entry of its own among the allowed sources. `home` is the index's URL.
+///
+/// A repository that the namespace's entries cover may be a user's, and keeps to its directory. Any other was named by an
+/// administrator, and has its whole host.
+fn belongs_to(spec: &PullSpec, home: &str, repository: &str, package: &str) -> bool {
+    let is_granted = spec
+        .allowed_sources
+        .iter()
+        .any(|entry| ApplicationSource::is_allowed_by(entry, repository));
+    let directory = home.rsplit_once('/').map_or(home, |(directory, _)| directory);
+    // The parser has resolved all dots. A server may still take an encoded slash for one.
+    let is_below =
+        |rest: &str| rest.starts_with('/') && !rest.contains("..") && !rest.to_lowercase().contains("%2e");
+    is_same_host(home, package) && (!is_granted || package.strip_prefix(directory).is_some_and(is_below))
 }
 
 /// Refuses other content under the version of the last revision, unless the source pins it or a sync asks for it. Tags such as

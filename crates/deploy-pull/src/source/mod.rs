@@ -168,3 +168,34 @@ fn public_keys(spec: &PullSpec) -> anyhow::Result<Vec<PublicKey>> {
         .map(|key| key.parse())
         .collect::<Result<_, _>>()?)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// All sequences of up to four pieces, against the parser that the requests use.
+    #[test]
+    fn an_allowed_url_stays_below_its_entry_when_it_is_parsed() {
+        let entry = "https://example.com/team/";
+        let pieces = [
+            "", ".", "/", "\\", "\t", "\n", "\r", " ", "%2e", "%2E", "?", "#", "@", "a",
+        ];
+        let mut rests = vec![String::new()];
+        for _ in 0..4 {
+            rests = Vec::from_iter(
+                rests
+                    .iter()
+                    .flat_map(|rest| pieces.map(|piece| format!("{rest}{piece}"))),
+            );
+        }
+        let mut locations = Vec::from_iter(rests.iter().map(|rest| format!("{entry}{rest}")));
+        locations.retain(|location| ApplicationSource::is_allowed_by(entry, location));
+        assert!(locations.contains(&format!("{entry}a/a")));
+        for location in locations {
+            assert!(
+                web::resolve(&location, "").unwrap().starts_with(entry),
+                "{location:?}"
+            );
+        }
+    }
+}

@@ -191,3 +191,23 @@ fn dependencies_are_those_that_helm_builds_and_have_to_be_allowed() {
         workstation.refuses("skep app sync shop", reason);
     }
 }
+
+#[test]
+fn the_index_of_a_granted_repository_names_no_package_outside_the_grant() {
+    let site = Site::new(1);
+    let workstation = &site.workstation;
+    let host = site.git_host();
+    let url = &host.https;
+    workstation.chart("store", "1.0.0", &versioned());
+    workstation.ok(&format!(
+        "helm package store -d files/bank; helm repo index files/bank --url ../bank; mkdir files/team; mv files/bank/index.yaml files/team
+         skep annotate namespace default skep.io/allow-sources={url}/files/team/"
+    ));
+    workstation.refuses(
+        &format!("skep app add shop --repo {url}/files/team --chart store --chart-secret https"),
+        "/files/bank/store-1.0.0.tgz is not an allowed source",
+    );
+    workstation.ok("! grep /files/bank access.log");
+    workstation.ok("skep annotate namespace default skep.io/allow-sources-; skep app sync shop");
+    workstation.has_maps("shop=1.0.0");
+}

@@ -224,3 +224,25 @@ fn the_files_of_sops_are_decrypted_or_refused_and_no_message_quotes_them() {
         str::is_empty,
     );
 }
+
+#[test]
+fn the_errors_of_a_compose_file_quote_no_part_of_a_value() {
+    let site = Site::new(1);
+    let host = site.git_host();
+    let fields =
+        "mem_limit: $ONE, ports: [$TWO], stop_grace_period: $ONE, restart: $ONE, tmpfs: ['/a:size=$ONE']";
+    site.commit(&[(
+        "compose.yaml",
+        &format!("services: {{a: {{image: a, {fields}}}}}"),
+    )]);
+    site.workstation
+        .write("variables.env", "ONE=swordfish\nTWO=marlin:halibut\n");
+    site.workstation
+        .ok("skep create secret generic own --from-file=variables.env");
+    site.follow(&host, "shop --values-secret own");
+    site.reports("shop", "***");
+    let shown = site.workstation.ok("skep get app,events -o json") + &site.cluster.logs();
+    for value in ["swordfish", "marlin", "halibut"] {
+        assert!(!shown.contains(value), "{value} is in {shown}");
+    }
+}
