@@ -308,6 +308,7 @@ impl Context {
             };
         }
         if config.contexts.is_empty() {
+            self.check_no_file_is_named()?;
             return Ok(Target::socket(&local::server_socket(Path::new(local::DATA_DIR))?));
         }
         if name.is_empty() {
@@ -330,6 +331,23 @@ impl Context {
             .cloned()
             .collect();
         Target::new(&servers, &cluster, &user)
+    }
+
+    /// Only a user who has named no config of their own means this machine's cluster. skep's image names one in the data directory.
+    fn check_no_file_is_named(&self) -> anyhow::Result<()> {
+        let path = &self.config_path;
+        if *path == Config::default_path() || path.parent() == Some(Path::new(local::DATA_DIR)) {
+            return Ok(());
+        }
+        let fault = if path.exists() {
+            "has no context"
+        } else {
+            "does not exist"
+        };
+        bail!(
+            "the config file {} {fault}: correct --config or SKEP_CONFIG, or leave both out for this machine's cluster",
+            path.display()
+        )
     }
 
     async fn connect(&self) -> anyhow::Result<Connection> {

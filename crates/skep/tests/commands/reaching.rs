@@ -3,12 +3,14 @@
 use super::harness::Cluster;
 
 #[test]
-fn a_missing_config_gets_a_hint() {
+fn a_config_that_is_named_and_missing_is_not_this_machines_cluster() {
     let cluster = Cluster::start();
     let config = cluster.directory().join("none").display().to_string();
     assert_eq!(
         cluster.fails(&format!("get pods --config {config}")),
-        "error: no cluster is configured: run `skep up` on this machine first, or name one with --server\n"
+        format!(
+            "error: the config file {config} does not exist: correct --config or SKEP_CONFIG, or leave both out for this machine's cluster\n"
+        )
     );
 }
 
