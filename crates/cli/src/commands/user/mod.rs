@@ -1,5 +1,6 @@
 //! `skep user`: a user is a certificate or a password, and the bindings that name it.
 
+mod confinement;
 mod login;
 
 use std::{path::PathBuf, process::ExitCode, time::Duration};
@@ -124,6 +125,7 @@ async fn add(args: &Add, ctx: &Context) -> anyhow::Result<()> {
     for role in &args.role {
         roles.push(find_role(ctx, namespace, role).await?);
     }
+    confinement::warn(ctx, namespace, &args.name, &roles).await?;
     if args.password {
         login::set_password(ctx, &args.name, Some(&args.group), None).await?;
         for role in &roles {
