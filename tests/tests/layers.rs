@@ -360,3 +360,41 @@ fn pure_crates_hold_no_clock_no_async_and_no_input_or_output() {
         "pure crates get what they need as arguments: {wrong:#?}"
     );
 }
+
+/// Names below `skep.io` that are no marks: API versions, drivers, controllers, types of Secrets, images, and keys in kubeconfigs,
+/// audit events and a user's `extra`.
+const NO_MARKS: &str = "v1 local nfs docker replicated ingress gateway ca join-token revoked sealing-keys release values \
+    holder up fleet subject groups-omitted";
+
+#[test]
+fn code_names_marks_only_by_the_table() {
+    let mut files = Vec::new();
+    for member in fs::read_dir(root().join("crates")).expect("the crates") {
+        sources(&member.expect("an entry").path().join("src"), &mut files);
+    }
+    let is_name = |text: &str| text.chars().all(|c| c.is_ascii_alphanumeric() || c == '-');
+    let mut wrong = Vec::new();
+    for file in &files {
+        let path = file
+            .strip_prefix(root())
+            .expect("it is in the workspace")
+            .to_string_lossy();
+        if path.starts_with("crates/api/src/marks/") || path.contains("test") || path.contains("fixture") {
+            continue;
+        }
+        // A literal that is only a key; messages may quote one.
+        for literal in code(file).split('"') {
+            let Some((domain, name)) = literal.split_once("skep.io/") else {
+                continue;
+            };
+            let is_key = domain.split('.').all(is_name) && is_name(name) && !name.is_empty();
+            if is_key && !NO_MARKS.split(' ').any(|other| other == name) {
+                wrong.push(format!("{path}: {literal}"));
+            }
+        }
+    }
+    assert!(
+        wrong.is_empty(),
+        "declare these in skep_api::marks, and use the constant: {wrong:#?}"
+    );
+}
