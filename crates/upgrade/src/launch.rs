@@ -32,6 +32,7 @@ pub async fn launch(data_dir: &Path, on_trial: impl FnOnce()) -> io::Result<Host
     // Daemons of other directories inherit the variable through hooks.
     if let Some(handover) = inherited.filter(|handover| handover.programs.directory == directory) {
         let record = handover.programs.load()?;
+        repair_modes(&handover.programs);
         return Ok(Host::new(handover, record));
     }
     let programs = Programs {
@@ -43,6 +44,7 @@ pub async fn launch(data_dir: &Path, on_trial: impl FnOnce()) -> io::Result<Host
         None
     });
     if let Some(record) = &mut record {
+        repair_modes(&programs);
         Launcher {
             programs: &programs,
             record,
@@ -57,6 +59,13 @@ pub async fn launch(data_dir: &Path, on_trial: impl FnOnce()) -> io::Result<Host
         },
         record,
     ))
+}
+
+/// A read-only disk must not keep the daemon from starting.
+fn repair_modes(programs: &Programs) {
+    if let Err(error) = programs.repair_modes() {
+        tracing::warn!(%error, directory = %programs.directory.display(), "cannot make the stored programs executable for all users");
+    }
 }
 
 struct Launcher<'a> {

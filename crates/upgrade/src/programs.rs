@@ -1,10 +1,10 @@
 //! The directory `programs` of a daemon: `DIGEST/skep` for each program, the link `skep` to the current one, `record.json`,
-//! and `download/`. Every change is an atomic rename of synced content.
+//! `worked.json` and `download/`. Every change is an atomic rename of synced content.
 
 use std::{
-    fs::{self, DirBuilder, File},
+    fs::{self, DirBuilder, File, Permissions},
     io::{self, Read, Write},
-    os::unix::fs::{DirBuilderExt, MetadataExt, symlink},
+    os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt, symlink},
     path::{Path, PathBuf},
 };
 
@@ -19,6 +19,9 @@ pub(crate) const BYTES_MAX: u64 = 1 << 30;
 
 const RECORD: &str = "record.json";
 const PROGRAM: &str = "skep";
+
+/// A server runs its program again as other users. Only its owner can enter the directory.
+const PROGRAM_MODE: u32 = 0o755;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Programs {
@@ -81,7 +84,7 @@ impl Programs {
 
     /// Stores a program and returns its digest.
     pub(crate) fn add(&self, content: impl Read) -> io::Result<String> {
-        let mut file = Draft::unique(&self.downloads()?.join(PROGRAM), Mode::Exact(0o700))?;
+        let mut file = Draft::unique(&self.downloads()?.join(PROGRAM), Mode::Exact(PROGRAM_MODE))?;
         if io::copy(&mut content.take(BYTES_MAX + 1), &mut file)? > BYTES_MAX {
             return Err(io::Error::new(
                 io::ErrorKind::InvalidData,
@@ -93,6 +96,18 @@ impl Programs {
         fs::create_dir_all(&directory)?;
         file.commit(&directory.join(PROGRAM), Durability::Synced)?;
         Ok(program)
+    }
+
+    /// Corrects the mode of all stored programs: releases up to 1.0.0 store their successor for the owner alone.
+    pub(crate) fn repair_modes(&self) -> io::Result<()> {
+        for entry in fs::read_dir(&self.directory)? {
+            let path = entry?.path().join(PROGRAM);
+            let found = fs::symlink_metadata(&path);
+            if found.is_ok_and(|file| file.is_file() && file.mode() & 0o7777 != PROGRAM_MODE) {
+                fs::set_permissions(&path, Permissions::from_mode(PROGRAM_MODE))?;
+            }
+        }
+        Ok(())
     }
 
     pub(crate) fn stored(&self, program: &str) -> PathBuf {
@@ -135,8 +150,6 @@ pub(crate) fn digest(path: &Path) -> io::Result<String> {
 
 #[cfg(test)]
 mod tests {
-    use std::{fs::Permissions, os::unix::fs::PermissionsExt};
-
     use super::*;
 
     fn with_current(directory: &Path) -> (Programs, Record) {
@@ -163,6 +176,22 @@ mod tests {
         assert!(programs.directory.join("notes").exists());
         assert_eq!(fs::read(programs.directory.join("skep")).unwrap(), b"current");
         assert_eq!(programs.load().unwrap(), Some(record));
+    }
+
+    #[test]
+    fn other_users_can_run_every_stored_program_but_not_enter_the_directory() {
+        let directory = tempfile::tempdir().unwrap();
+        let (programs, record) = with_current(directory.path());
+        let mode = |path: &Path| fs::metadata(path).unwrap().mode() & 0o7777;
+        let stored =
+            [record.current, programs.add(&b"previous"[..]).unwrap()].map(|one| programs.stored(&one));
+        for path in &stored {
+            assert_eq!(mode(path), 0o755);
+            fs::set_permissions(path, Permissions::from_mode(0o700)).unwrap();
+        }
+        programs.repair_modes().unwrap();
+        assert_eq!(stored.map(|path| mode(&path)), [0o755; 2]);
+        assert_eq!(mode(&programs.directory), 0o700);
     }
 
     #[test]

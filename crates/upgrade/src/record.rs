@@ -31,7 +31,7 @@ pub(crate) struct Staged {
     pub program: String,
 }
 
-/// A program that becomes the current one once it has stayed ready.
+/// A program that becomes the current one once it has passed its trial.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct Trial {
@@ -148,7 +148,9 @@ impl Record {
     }
 
     pub(crate) fn uses(&self, program: &str) -> bool {
-        self.current == program
+        // The service may have been installed from a stored program.
+        self.installed == program
+            || self.current == program
             || self.previous.as_deref() == Some(program)
             || self
                 .staged

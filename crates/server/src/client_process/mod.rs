@@ -1,5 +1,7 @@
 //! This program as a client of its own server, in a child process: for pulls, and for the dashboard's operations.
 
+mod program;
+
 use std::{
     convert::Infallible,
     env,
@@ -13,9 +15,6 @@ use tokio::{net::TcpListener, process::Command, sync::mpsc};
 
 /// Takes connections that the API serves with TLS.
 pub(crate) type Connections = mpsc::Sender<(Stream, SocketAddr)>;
-
-/// This very program, also after an upgrade has replaced its file, and where only root may enter its directory.
-const PROGRAM: &str = "/proc/self/exe";
 
 /// The server's environment variables that the child process inherits.
 const VARIABLES: [&str; 10] = [
@@ -39,7 +38,8 @@ pub(crate) struct Loopback {
 
 /// `skep app SUBCOMMAND`, without the server's environment.
 pub(crate) fn command(subcommand: &'static str, home: &Path) -> Command {
-    let mut command = Command::new(PROGRAM);
+    let mut command = Command::new(program::path());
+    command.arg0("skep");
     command.args(["app", subcommand]).env_clear().current_dir("/");
     command.envs(
         VARIABLES
