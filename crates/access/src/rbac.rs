@@ -162,7 +162,7 @@ fn bindings<'a>(
         .map(|(binding, _, role)| (binding, role))
 }
 
-fn includes(subject: &Subject, binding: &ObjectMeta, user: &User) -> bool {
+pub(crate) fn includes(subject: &Subject, binding: &ObjectMeta, user: &User) -> bool {
     match subject.kind.as_str() {
         Subject::USER => subject.name == user.name,
         Subject::GROUP => user.is_in(&subject.name),

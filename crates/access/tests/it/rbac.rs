@@ -2,7 +2,7 @@
 
 use expect_test::expect;
 use serde_json::json;
-use skep_access::{Attributes, User, allows, authorize, default_role_changes, impersonate};
+use skep_access::{Attributes, Reach, User, allows, authorize, default_role_changes, impersonate};
 use skep_api::{ClusterRole, Kind, ObjectKey, validate};
 use skep_state::{Change, State};
 
@@ -147,4 +147,15 @@ fn impersonating_an_account_does_not_cover_its_stated_groups() {
         vec!["system:masters".to_owned()]
     ));
     assert!(!may("system:serviceaccount:bank:robot", vec![]) && !may("admin", vec![]));
+}
+
+#[test]
+fn the_reach_is_the_strongest_role_in_any_namespace() {
+    let reach = |role| Reach::of(&state([binding(Kind::RoleBinding, role)]), &user());
+    assert_eq!(
+        ["missing", "view", "edit"].map(reach),
+        [Reach::Nothing, Reach::Reads, Reach::Writes]
+    );
+    let account = User::of_service_account(&ObjectKey::new("shop", "default"));
+    assert_eq!(Reach::of(&state([]), &account), Reach::Nothing);
 }
