@@ -9,6 +9,9 @@ use skep_proto::FieldChange;
 /// The history cuts longer values.
 const VALUE_CHARS_MAX: usize = 200;
 
+/// A longer path is cut: each field below a key repeats that key.
+const PATH_BYTES_MAX: usize = 512;
+
 /// The most field changes that a plan shows for an object.
 const PLAN_CHANGES_MAX: usize = 200;
 
@@ -97,7 +100,11 @@ impl Diff {
         }
         let dot = if path.is_empty() { "" } else { "." };
         for name in names {
-            self.compare(&before[name], &after[name], &format!("{path}{dot}{name}"));
+            self.compare(
+                &before[name],
+                &after[name],
+                &extended(path, &format!("{dot}{name}")),
+            );
         }
     }
 
@@ -111,7 +118,7 @@ impl Diff {
             for index in 0..old.len().max(new.len()) {
                 let before = old.get(index).unwrap_or(&Value::Null);
                 let after = new.get(index).unwrap_or(&Value::Null);
-                self.compare(before, after, &format!("{path}[{index}]"));
+                self.compare(before, after, &extended(path, &format!("[{index}]")));
             }
         }
     }
@@ -123,9 +130,20 @@ impl Diff {
         for name in old.keys().chain(new.keys()).collect::<BTreeSet<_>>() {
             let before = old.get(name).copied().unwrap_or(&Value::Null);
             let after = new.get(name).copied().unwrap_or(&Value::Null);
-            self.compare(before, after, &format!("{path}[{name}]"));
+            self.compare(before, after, &extended(path, &format!("[{name}]")));
         }
     }
+}
+
+fn extended(path: &str, step: &str) -> String {
+    if path.len() > PATH_BYTES_MAX {
+        return path.to_owned();
+    }
+    let mut path = format!("{path}{step}");
+    if path.len() > PATH_BYTES_MAX {
+        path = format!("{}…", &path[..path.floor_char_boundary(PATH_BYTES_MAX)]);
+    }
+    path
 }
 
 fn keys(value: &Value) -> impl Iterator<Item = &String> {
@@ -205,6 +223,16 @@ mod tests {
         let changes = diff_fields(before, after, DiffStyle::Plan);
         let fields: Vec<&str> = changes.iter().map(|change| change.field.as_str()).collect();
         assert_eq!(fields, ["env[0].value", "ports", "added"]);
+    }
+
+    #[test]
+    fn a_long_key_is_not_repeated_for_each_field_below_it() {
+        let version = |value| json!({ "ä".repeat(100_000): { "a": value, "b": [value] } });
+        for style in [DiffStyle::Plan, DiffStyle::History] {
+            let changes = diff_fields(version(1), version(2), style);
+            let fields = Vec::from_iter(changes.into_iter().map(|change| change.field));
+            assert_eq!(fields, vec![format!("{}…", "ä".repeat(PATH_BYTES_MAX / 2)); 2]);
+        }
     }
 
     #[test]

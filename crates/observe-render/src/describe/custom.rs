@@ -91,6 +91,9 @@ fn field(page: &mut Page, level: usize, name: &str, value: &Value) {
         }
         Value::Array(items) if items.iter().any(Value::is_object) => {
             for (index, item) in items.iter().enumerate() {
+                if page.is_full() {
+                    break;
+                }
                 field(page, level, &format!("{name}[{index}]"), item);
             }
         }

@@ -5,6 +5,7 @@
 #[derive(Default)]
 pub(super) struct Page {
     lines: Vec<Vec<String>>,
+    bytes: usize,
 }
 
 const GAP: usize = 2;
@@ -12,13 +13,15 @@ const GAP: usize = 2;
 /// A wider cell does not widen its column: each of the other lines would be padded to it.
 const CELL_CHARS_MAX: usize = 500;
 
+/// A page ends here. Padding, indentation and repeated labels would make that of a large object many times as long as the object.
+const LINES_MAX: usize = 50_000;
+const BYTES_MAX: usize = 4 << 20;
+
 impl Page {
     /// `Label:  value`, indented by `level`; further lines of the value follow below the first.
     pub(super) fn field(&mut self, level: usize, label: &str, value: impl AsRef<str>) {
         match value.as_ref() {
-            "" => self
-                .lines
-                .push(vec![indented(level, &format!("{label}:")), String::new()]),
+            "" => self.push(vec![indented(level, &format!("{label}:")), String::new()]),
             value => self.list(level, label, value.lines()),
         }
     }
@@ -40,12 +43,14 @@ impl Page {
         let mut label = indented(level, &format!("{label}:"));
         let mut empty = true;
         for value in values {
-            self.lines
-                .push(vec![std::mem::take(&mut label), value.as_ref().to_owned()]);
+            if self.is_full() {
+                break;
+            }
+            self.push(vec![std::mem::take(&mut label), value.as_ref().to_owned()]);
             empty = false;
         }
         if empty {
-            self.lines.push(vec![label, super::NONE.to_owned()]);
+            self.push(vec![label, super::NONE.to_owned()]);
         }
     }
 
@@ -56,7 +61,7 @@ impl Page {
 
     /// An unformatted line.
     pub(super) fn text(&mut self, level: usize, text: &str) {
-        self.lines.push(vec![indented(level, text)]);
+        self.push(vec![indented(level, text)]);
     }
 
     /// A row of a table.
@@ -65,7 +70,7 @@ impl Page {
         if let Some(first) = cells.first_mut() {
             *first = indented(level, first);
         }
-        self.lines.push(cells);
+        self.push(cells);
     }
 
     /// A table with its header underlined.
@@ -98,7 +103,22 @@ impl Page {
             text.truncate(start + text[start..].trim_end().len());
             text.push('\n');
         }
+        if self.is_full() {
+            text.push_str("… the rest is left out: `skep get -o json` prints the whole object\n");
+        }
         text
+    }
+
+    /// True once further lines are left out.
+    pub(super) fn is_full(&self) -> bool {
+        self.lines.len() >= LINES_MAX || self.bytes >= BYTES_MAX
+    }
+
+    fn push(&mut self, line: Vec<String>) {
+        if !self.is_full() {
+            self.bytes += line.iter().map(String::len).sum::<usize>();
+            self.lines.push(line);
+        }
     }
 
     /// The width of every cell except the last one of a line.
@@ -137,6 +157,17 @@ mod tests {
     use expect_test::expect;
 
     use super::*;
+
+    #[test]
+    fn a_page_of_many_or_long_lines_ends_with_a_note() {
+        for label in ["a".to_owned(), "a".repeat(8000)] {
+            let mut page = Page::default();
+            (0..2 * LINES_MAX).for_each(|_| page.heading(0, &label));
+            let text = page.finish();
+            assert!(text.lines().count() <= LINES_MAX + 1 && text.len() < BYTES_MAX + 10_000);
+            assert!(text.ends_with("the whole object\n"));
+        }
+    }
 
     #[test]
     fn neighbouring_lines_line_up_and_others_do_not() {
