@@ -41,6 +41,7 @@ mod rest;
 mod run;
 mod seal;
 mod shared_settings;
+mod shares;
 mod stamp;
 mod streams;
 mod tasks;

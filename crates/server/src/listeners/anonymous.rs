@@ -11,6 +11,8 @@ use std::{
 use skep_sys::Locked;
 use tokio_util::sync::CancellationToken;
 
+use crate::shares::network;
+
 /// Limits on the number and duration of unauthenticated connections.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Limits {
@@ -120,14 +122,6 @@ impl Drop for AnonymousConnection {
     }
 }
 
-/// An IPv6 client controls a /64, so addresses are grouped by it.
-pub(super) fn network(address: IpAddr) -> IpAddr {
-    match address.to_canonical() {
-        IpAddr::V6(address) => IpAddr::V6((address.to_bits() >> 64 << 64).into()),
-        address => address,
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use futures::FutureExt;
@@ -176,14 +170,5 @@ mod tests {
         assert_eq!(began.elapsed(), Duration::from_secs(10));
         drop(unauthenticated);
         assert!(connections.list().all.is_empty() && connections.list().by_address.is_empty());
-    }
-
-    #[test]
-    fn addresses_of_one_network_count_as_one() {
-        let of = |text: &str| network(text.parse().unwrap());
-        assert_eq!(of("2001:db8::1"), of("2001:db8::ffff:1"));
-        assert_ne!(of("2001:db8::1"), of("2001:db8:0:1::1"));
-        assert_eq!(of("::ffff:10.0.0.1"), of("10.0.0.1"));
-        assert_ne!(of("10.0.0.1"), of("10.0.0.2"));
     }
 }

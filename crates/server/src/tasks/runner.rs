@@ -21,7 +21,11 @@ use tokio::{
 };
 
 use super::journal::Journal;
-use crate::{failure::Failure, replica::Replica};
+use crate::{
+    failure::Failure,
+    replica::Replica,
+    shares::{Quota, Shares},
+};
 
 /// Background work of the leader, one key at a time.
 pub(super) trait Task: Send + Sync + 'static {
@@ -29,6 +33,8 @@ pub(super) trait Task: Send + Sync + 'static {
     const NAME: &'static str;
     /// The most keys that are worked on at once.
     const CONCURRENCY: usize = 1;
+    /// Divides the runs among the namespaces of their keys, in place of `CONCURRENCY`: for runs that wait on a user's remote.
+    const QUOTA: Option<Quota> = None;
     /// How long further changes of the state are awaited after one.
     const DEBOUNCE: Duration = Duration::ZERO;
     /// A run that takes longer is logged and counted, not stopped. `None` for runs that last as long as their object.
@@ -134,15 +140,17 @@ impl Runner {
         let mut revisions = self.replica.revisions();
         let mut queue = task.queue();
         let mut running = JoinSet::new();
+        let shares = T::QUOTA.map(|quota| Arc::new(Shares::new(quota)));
+        let concurrency = T::QUOTA.map_or(T::CONCURRENCY, |_| usize::MAX);
         loop {
             revisions.mark_unchanged();
             queue.follow(&self.replica.view());
-            while running.len() < T::CONCURRENCY
+            while running.len() < concurrency
                 && let Some(key) = queue.take()
             {
-                running.spawn(self.clone().reconcile(task.clone(), key));
+                running.spawn(self.clone().reconcile(task.clone(), key, shares.clone()));
             }
-            let timer = queue.next_in().filter(|_| running.len() < T::CONCURRENCY);
+            let timer = queue.next_in().filter(|_| running.len() < concurrency);
             tokio::select! {
                 biased;
                 Some(ended) = running.join_next() => match ended {
@@ -160,8 +168,18 @@ impl Runner {
         }
     }
 
-    async fn reconcile<T: Task>(self: Arc<Self>, task: Arc<T>, key: Key<T>) -> (Key<T>, Option<Outcome<T>>) {
+    async fn reconcile<T: Task>(
+        self: Arc<Self>,
+        task: Arc<T>,
+        key: Key<T>,
+        shares: Option<Arc<Shares<String>>>,
+    ) -> (Key<T>, Option<Outcome<T>>) {
         let (kind, subject) = key.subject();
+        let namespace = subject.as_ref().map(|subject| subject.namespace.clone());
+        let _share = match &shares {
+            Some(shares) => Some(shares.take(namespace.unwrap_or_default()).await),
+            None => None,
+        };
         let step = Step {
             task: T::NAME,
             kind,

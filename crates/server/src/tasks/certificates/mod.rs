@@ -20,6 +20,7 @@ use self::{orders::Orders, wakes::Changed};
 use crate::{
     failure::Failure,
     network::Network,
+    shares::Quota,
     tasks::{
         queue::{KeyedQueue, Requeue},
         runner::Task,
@@ -46,7 +47,11 @@ impl Certificates {
 
 impl Task for Certificates {
     const NAME: &'static str = "certificates";
-    const CONCURRENCY: usize = 8;
+    const QUOTA: Option<Quota> = Some(Quota {
+        common: 8,
+        of_each: 6,
+        spare: 24,
+    });
     const BUDGET: Option<Duration> = Some(Duration::from_secs(600));
 
     type Queue = KeyedQueue<Changed>;

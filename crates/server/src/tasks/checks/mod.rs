@@ -11,11 +11,12 @@ use futures::future::join_all;
 use skep_api::{Object, rollout::KINDS};
 use skep_controllers::checks::{Due, Finding};
 use skep_state::{State, StateEvent};
-use tokio::{sync::Semaphore, time::sleep};
+use tokio::time::sleep;
 
 use crate::{
     clock::now,
     failure::Failure,
+    shares::{Quota, Shares},
     streams::Streams,
     tasks::{
         queue::{KeyedQueue, Requeue, WakeFilter},
@@ -23,15 +24,19 @@ use crate::{
     },
 };
 
-/// The most measurements in flight.
-const CONCURRENCY: usize = 8;
+/// The measurements in flight, by namespace.
+const MEASUREMENTS: Quota = Quota {
+    common: 8,
+    of_each: 6,
+    spare: 24,
+};
 
 /// Debounce of changes of the state, and the pause before a write is repeated.
 const PAUSE: Duration = Duration::from_millis(200);
 
 pub(super) struct Checks {
     streams: Arc<Streams>,
-    permits: Semaphore,
+    shares: Shares<String>,
 }
 
 /// Wakes the uids of the workloads that need a measurement.
@@ -41,7 +46,7 @@ impl Checks {
     pub(super) fn new(streams: Arc<Streams>) -> Self {
         Self {
             streams,
-            permits: Semaphore::new(CONCURRENCY),
+            shares: Shares::new(MEASUREMENTS),
         }
     }
 }
@@ -59,7 +64,7 @@ impl Task for Checks {
     }
 
     async fn reconcile(&self, uid: String) -> Result<Requeue, Failure> {
-        follow(&self.streams, &uid, &self.permits).await;
+        follow(&self.streams, &uid, &self.shares).await;
         Ok(Requeue::OnChange)
     }
 }
@@ -82,7 +87,7 @@ fn checked(workload: &Object) -> Option<String> {
 }
 
 /// Measures until the workload's check is over.
-async fn follow(streams: &Arc<Streams>, uid: &str, permits: &Semaphore) {
+async fn follow(streams: &Arc<Streams>, uid: &str, shares: &Shares<String>) {
     /// The step may be promoted or aborted during a long interval.
     const RECHECK_INTERVAL: Duration = Duration::from_secs(1);
     let workload = || streams.replica.view().by_uid(uid).cloned();
@@ -94,9 +99,9 @@ async fn follow(streams: &Arc<Streams>, uid: &str, permits: &Semaphore) {
             sleep(wait.min(RECHECK_INTERVAL)).await;
             continue;
         }
-        let permit = permits.acquire().await;
+        let share = shares.take(observed.meta().namespace.clone()).await;
         let finding = measure(streams, &due, &observed).await;
-        drop(permit);
+        drop(share);
         // Repeated after conflicts and errors: a failure must not get lost. Once it is counted, there is no change.
         while let Some(change) = workload().and_then(|workload| due.record(&workload, &finding, now())) {
             if let Err(failure) = streams.replica.propose("", vec![change]).await {

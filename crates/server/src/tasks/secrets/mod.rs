@@ -14,6 +14,7 @@ use crate::{
     clock::now,
     failure::Failure,
     replica::Replica,
+    shares::Quota,
     streams::Streams,
     tasks::{
         queue::until,
@@ -37,7 +38,11 @@ impl SecretSync {
 
 impl Task for SecretSync {
     const NAME: &'static str = "secrets";
-    const CONCURRENCY: usize = 16;
+    const QUOTA: Option<Quota> = Some(Quota {
+        common: 16,
+        of_each: 8,
+        spare: 48,
+    });
 
     type Queue = Schedule;
 
