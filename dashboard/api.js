@@ -5,6 +5,7 @@
 export const LIST_LIMIT = 500;
 
 const TOKEN_KEY = "skep-token";
+const BROWSER_KEY = "skep-browser";
 const NEW_PASSWORD = "api/session/new-password";
 const TIMEOUT_MS = 30_000;
 
@@ -24,9 +25,15 @@ export function isSignedIn() {
   return localStorage.getItem(TOKEN_KEY) !== null;
 }
 
-/** @param {{token: string}} session */
-export function keepToken({ token }) {
+/** @param {{token: string, browser?: string}} session */
+export function keepToken({ token, browser }) {
   localStorage.setItem(TOKEN_KEY, token);
+  if (browser) localStorage.setItem(BROWSER_KEY, browser);
+}
+
+/** Shows that this browser has signed in before, so that the failures of others do not count for it. It outlasts a sign-out. */
+export function browserToken() {
+  return localStorage.getItem(BROWSER_KEY) ?? "";
 }
 
 /** Dispatches `signedout` on the window, with the reason as its detail. */
@@ -43,7 +50,7 @@ let renewal = Promise.resolve();
  * @param {string} password @param {string} newPassword
  */
 export function replacePassword(password, newPassword) {
-  const replaced = send("POST", NEW_PASSWORD, { password, newPassword }).then(keepToken);
+  const replaced = send("POST", NEW_PASSWORD, { password, newPassword, browser: browserToken() }).then(keepToken);
   renewal = Promise.allSettled([replaced]);
   return replaced;
 }

@@ -1,6 +1,6 @@
 // Signs in with a link, a password or OpenID Connect, and signs out.
 
-import { forgetToken, keepToken, request, send } from "./api.js";
+import { browserToken, forgetToken, keepToken, request, send } from "./api.js";
 import { h } from "./dom.js";
 import { forgetDrafts } from "./drafts.js";
 import { field, form } from "./forms.js";
@@ -62,7 +62,7 @@ export function signInPage(problem, proceed) {
   const notice = h("div", { class: "stack" }, problem && failure(problem));
   const submit = async () => {
     notice.replaceChildren();
-    keepToken(await step("password", { user: user.value.trim(), password: password.value }));
+    keepToken(await step("password", { user: user.value.trim(), password: password.value, browser: browserToken() }));
     await proceed();
   };
   const byPassword = form({ content: [field("Name", user), field("Password", password)], action: "Sign in", submit });

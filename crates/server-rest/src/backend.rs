@@ -24,6 +24,10 @@ pub trait Backend: Send + Sync + 'static {
     fn caller(&self) -> &Caller;
     /// Authorizes and audits a request.
     fn authorize(&self, attributes: &Attributes) -> Result<()>;
+    /// As [`Backend::authorize`], but audits only a refusal: for a request that is authorized again by its content.
+    fn screen(&self, attributes: &Attributes) -> Result<()>;
+    /// A meter for the body of this request.
+    fn meter(&self) -> Box<dyn Meter>;
     /// The server's wall clock.
     fn now(&self) -> Time;
 
@@ -92,6 +96,15 @@ pub trait Backend: Send + Sync + 'static {
     async fn extension(&self, service: &APIService) -> Result<Connection>;
     /// The cache of what those servers serve.
     fn extensions(&self) -> &extension::Cache;
+}
+
+/// Charges the body of one request to its author's share of the server's memory, until it is dropped.
+#[async_trait]
+pub trait Meter: Send {
+    /// Refuses to hold this many bytes of the body, counted from its start, if the share does not allow it.
+    fn buffer(&mut self, bytes: usize) -> Result<()>;
+    /// Waits until a body of this size may be decoded. It must have arrived: unread data would stall the whole connection.
+    async fn decode(&mut self, bytes: usize);
 }
 
 /// The other end of a proxied request.

@@ -14,10 +14,10 @@ use skep_api::yaml;
 use tonic::body::Body;
 
 use crate::{
-    ApiError, Result,
+    ApiError, Meter, Result,
     duplicates::Scanned,
     media::{Encoding, Range},
-    mime, protobuf,
+    mime, protobuf, shape,
 };
 
 /// As in Kubernetes; twice the largest object.
@@ -28,9 +28,9 @@ const DISCARDED_BYTES_MAX: usize = 32 << 20;
 
 const BODY_WITHIN: Duration = Duration::from_secs(60);
 
-/// Receives and decompresses a body.
-pub(crate) async fn read(headers: &HeaderMap, body: Body) -> Result<Bytes> {
-    let bytes = tokio::time::timeout(BODY_WITHIN, receive(body))
+/// Receives and decompresses a body, and waits until it may be decoded.
+pub(crate) async fn read(headers: &HeaderMap, body: Body, meter: &mut dyn Meter) -> Result<Bytes> {
+    let bytes = tokio::time::timeout(BODY_WITHIN, receive(body, meter))
         .await
         .map_err(|_| {
             let message = format!(
@@ -39,17 +39,22 @@ pub(crate) async fn read(headers: &HeaderMap, body: Body) -> Result<Bytes> {
             );
             ApiError::new(StatusCode::GATEWAY_TIMEOUT, message)
         })??;
-    match headers.get(CONTENT_ENCODING).map(http::HeaderValue::as_bytes) {
-        None | Some(b"identity") => Ok(bytes.into()),
-        Some(b"gzip") => decompress(&bytes),
-        Some(_) => Err(ApiError::new(
-            StatusCode::UNSUPPORTED_MEDIA_TYPE,
-            "Content-Encoding: only gzip is supported",
-        )),
-    }
+    let bytes = match headers.get(CONTENT_ENCODING).map(http::HeaderValue::as_bytes) {
+        None | Some(b"identity") => bytes.into(),
+        Some(b"gzip") => decompress(&bytes)?,
+        Some(_) => {
+            return Err(ApiError::new(
+                StatusCode::UNSUPPORTED_MEDIA_TYPE,
+                "Content-Encoding: only gzip is supported",
+            ));
+        }
+    };
+    meter.buffer(bytes.len())?;
+    meter.decode(bytes.len()).await;
+    Ok(bytes)
 }
 
-async fn receive(mut body: Body) -> Result<Vec<u8>> {
+async fn receive(mut body: Body, meter: &mut dyn Meter) -> Result<Vec<u8>> {
     let mut bytes = Vec::new();
     let mut received = 0;
     while received <= DISCARDED_BYTES_MAX
@@ -61,6 +66,7 @@ async fn receive(mut body: Body) -> Result<Vec<u8>> {
         let data = frame.into_data().unwrap_or_default();
         received += data.len();
         if received <= BODY_BYTES_MAX {
+            meter.buffer(received)?;
             bytes.extend_from_slice(&data);
         }
     }
@@ -114,11 +120,21 @@ pub(crate) fn unsupported(stated: Range<'_>, supported: &[&str]) -> ApiError {
 
 /// Decodes one document; also returns a remark for each of its duplicate keys.
 pub(crate) fn decode(encoding: Encoding, bytes: &[u8]) -> Result<(Value, Vec<String>)> {
+    let (document, remarks) = parse(encoding, bytes)?;
+    match encoding {
+        Encoding::Yaml => shape::check_decoded(&document, bytes.len())?,
+        Encoding::Json | Encoding::Protobuf => shape::check_keys(&document)?,
+    }
+    Ok((document, remarks))
+}
+
+fn parse(encoding: Encoding, bytes: &[u8]) -> Result<(Value, Vec<String>)> {
     let scanned = match encoding {
         Encoding::Protobuf => {
             Scanned::plain(protobuf::decode(bytes).map_err(|error| malformed("protobuf", &error))?)
         }
         Encoding::Json => {
+            shape::check_json(bytes)?;
             let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes);
             serde_json::from_slice(bytes).map_err(|error| malformed("JSON", &error))?
         }
@@ -133,6 +149,7 @@ pub(crate) fn decode(encoding: Encoding, bytes: &[u8]) -> Result<(Value, Vec<Str
 }
 
 fn decode_yaml(text: &str) -> Result<(Value, Vec<String>)> {
+    shape::check_yaml(text)?;
     let error = match yaml::documents(text).map(<[Value; 1]>::try_from) {
         Ok(Ok([document])) => return Ok((document, Vec::new())),
         Ok(Err(all)) => {

@@ -11,6 +11,9 @@ use serde_json::{Map, Number, Value};
 /// The most duplicates of a document that are reported.
 const REPORTED_MAX: usize = 100;
 
+/// The path of a duplicate is cut here: all duplicates below a key repeat that key.
+const PATH_CHARS_MAX: usize = 1024;
+
 /// A value with its duplicate keys.
 pub(crate) struct Scanned {
     pub value: Value,
@@ -45,7 +48,8 @@ impl Scanned {
     /// The value; its duplicates move to those of its parent, in which it lies at `location`.
     fn within(self, location: fmt::Arguments<'_>, all: &mut Vec<Duplicate>) -> Value {
         for mut duplicate in self.duplicates.into_iter().take(REPORTED_MAX - all.len()) {
-            duplicate.path = format!("{location}{}", duplicate.path);
+            let path = format!("{location}{}", duplicate.path);
+            duplicate.path = format!("{path:.PATH_CHARS_MAX$}");
             all.push(duplicate);
         }
         self.value
@@ -119,7 +123,7 @@ impl<'de> Visitor<'de> for Scanner {
                     path: format!(".{key}"),
                 });
             }
-            let value = value.within(format_args!(".{key}"), &mut duplicates);
+            let value = value.within(format_args!(".{key:.PATH_CHARS_MAX$}"), &mut duplicates);
             map.insert(key, value);
         }
         Ok(Scanned {

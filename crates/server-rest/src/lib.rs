@@ -25,11 +25,12 @@ mod relay;
 mod resource;
 mod response;
 mod router;
+pub mod shape;
 pub mod streams;
 mod verbs;
 mod versions;
 
-pub use backend::{Backend, Destination, Page, Paging, Selection, Table, WatchItem, WatchStream};
+pub use backend::{Backend, Destination, Meter, Page, Paging, Selection, Table, WatchItem, WatchStream};
 pub use change::{Change, ChangeType};
 pub use complete::{document, remove_additions};
 pub use error::{ApiError, Cause, Details};

@@ -56,15 +56,18 @@ pub async fn serve(backend: Arc<dyn Backend>, request: Request<Body>) -> (Operat
 
 async fn dispatch(mut call: Call, body: Body) -> Result<Response> {
     let action = call.subresource.map(|subresource| subresource.action);
-    if !call.is_review() {
+    if call.is_review() {
+        call.backend.screen(&call.attributes())?;
+    } else {
         call.backend.authorize(&call.attributes())?;
     }
     if matches!(action, Some(Action::Proxy)) {
         return proxy::serve(call, body).await;
     }
     call.query.check_timeout()?;
+    let mut meter = call.backend.meter();
     if !call.head.method.is_safe() && !matches!(action, Some(Action::Stream(_))) {
-        call.body = body::read(&call.head.headers, body).await?;
+        call.body = body::read(&call.head.headers, body, &mut *meter).await?;
     }
     match (call.resource.source, action, call.verb) {
         (Source::Review, ..) | (_, Some(Action::Token), _) => verbs::review(&call).await,

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use futures::{FutureExt, StreamExt, TryStreamExt, stream::BoxStream};
 use hyper::body::Incoming;
 use serde_json::Value;
-use skep_access::{Attributes, Caller, jwt};
+use skep_access::{Attributes, Caller, Reach, allows, jwt};
 use skep_api::{APIService, Kind, Object, ObjectKey, OperationType, Time};
 use skep_http::Connection;
 use skep_observe_metrics::prometheus::Requests;
@@ -17,7 +17,7 @@ use skep_proto::{
     request::{Bind, Create, Delete, DeleteCollection, Deleted, Evict, Patch, Update, Written},
 };
 use skep_server_rest::{
-    ApiError, Backend, Destination, FrameCache, Page, Paging, Response, Selection, Table, WatchStream,
+    ApiError, Backend, Destination, FrameCache, Meter, Page, Paging, Response, Selection, Table, WatchStream,
     extension,
     streams::{Connect, Inputs, Outputs},
 };
@@ -80,6 +80,17 @@ impl Backend for ServerBackend {
 
     fn authorize(&self, attributes: &Attributes) -> Result<()> {
         Ok(self.rest.authorizer.authorize(&self.caller, attributes)?)
+    }
+
+    fn screen(&self, attributes: &Attributes) -> Result<()> {
+        if allows(&self.view(), &self.caller.user, attributes) {
+            return Ok(());
+        }
+        self.authorize(attributes)
+    }
+
+    fn meter(&self) -> Box<dyn Meter> {
+        Box::new(self.rest.authorizer.meter(&self.caller.user, Reach::Writes))
     }
 
     fn now(&self) -> Time {

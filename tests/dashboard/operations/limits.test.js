@@ -167,7 +167,7 @@ it("runs three actions of a user at a time, each once and under its own uid, unt
   assert.equal((await editor("PUT", randomUUID(), upload(compose({})))).status, 429);
   await skep("wait --for=create job/j0 job/j1 job/j2 -n limits");
   const users = execFileSync("ps", ["-o", "uid=", "-C", "exe"], { encoding: "utf8" });
-  for (const uid of ["61004", "61005", "61006"]) assert.match(users, new RegExp(uid));
+  for (const uid of ["61005", "61006", "61007"]) assert.match(users, new RegExp(uid));
   for (const id of ids) {
     await editor("DELETE", id);
     assert.equal((await run({}, id)).phase, "Cancelled");

@@ -14,6 +14,7 @@ use crate::{
     media::{Encoding, Form},
     protobuf,
     response::{self, CHUNK_BYTES},
+    shape,
 };
 
 /// Objects that are encoded as protobuf before other tasks get their turn.
@@ -120,7 +121,7 @@ impl Iterator for Chunks {
                 self.item(&object).write_json(&mut chunk);
                 chunk.extend(more.then_some(b','));
             } else {
-                chunk.extend(yaml::to_string(&vec![self.item(&object).to_value()].into()).bytes());
+                chunk.extend(shape::to_yaml_item(self.item(&object).to_value()).bytes());
             }
             if more && chunk.len() >= CHUNK_BYTES {
                 self.buffer = Some(Vec::with_capacity(CHUNK_BYTES + CHUNK_BYTES / 4));

@@ -9,7 +9,7 @@ use std::sync::{Arc, atomic::AtomicBool};
 
 use http::StatusCode;
 use serde_json::Value;
-use skep_api::{Object, yaml};
+use skep_api::Object;
 use skep_proto::request::Subresource;
 use skep_state::State;
 
@@ -22,7 +22,7 @@ use crate::{
     media::{self, Encoding, Form, Meta},
     protobuf,
     resource::Resource,
-    response,
+    response, shape,
 };
 
 const PARTIAL: &str = "PartialObjectMetadata";
@@ -116,7 +116,7 @@ impl Presenter {
     fn encode(&self, item: &Item<'_>) -> Result<Vec<u8>> {
         Ok(match self.encoding {
             Encoding::Json => item.to_json(),
-            Encoding::Yaml => yaml::to_string(&item.to_value()).into_bytes(),
+            Encoding::Yaml => shape::to_yaml(&item.to_value()).into_bytes(),
             Encoding::Protobuf => protobuf::encode(&self.api_version, self.kind, item)?,
         })
     }

@@ -1,5 +1,7 @@
 //! Decodes a message to the document that a Go client would have sent as JSON.
 
+use std::cell::Cell;
+
 use serde_json::{Map, Value};
 
 use super::{
@@ -7,24 +9,62 @@ use super::{
     table::{Field, Label, Message, Type},
     wire::{Raw, take_field},
 };
+use crate::shape::{DECODED_BYTES_MAX, MAPPING_BYTES, VALUE_BYTES, weight_of_json};
 
 /// The deepest nesting of messages; only the schemas of custom resources are recursive.
 pub(super) const DEPTH_MAX: usize = 60;
 
+/// How deep a message lies, and the memory that its whole document has taken so far.
+#[derive(Clone, Copy)]
+struct Limits<'a> {
+    depth: usize,
+    decoded_bytes: &'a Cell<usize>,
+}
+
+impl Limits<'_> {
+    fn deeper(self) -> Self {
+        Self {
+            depth: self.depth + 1,
+            ..self
+        }
+    }
+
+    fn spend(self, bytes: usize) -> Result<(), DecodeError> {
+        self.decoded_bytes.update(|spent| spent + bytes);
+        if self.decoded_bytes.get() > DECODED_BYTES_MAX {
+            return Err(DecodeError::TooMany);
+        }
+        Ok(())
+    }
+}
+
+/// Adds the fields of a whole document to `object`.
+pub(super) fn document(
+    message: &Message,
+    bytes: &[u8],
+    object: &mut Map<String, Value>,
+) -> Result<(), DecodeError> {
+    let limits = Limits {
+        depth: 0,
+        decoded_bytes: &Cell::new(0),
+    };
+    fields(message, bytes, object, limits)
+}
+
 /// Adds the message's fields to `object`. Unknown numbers are skipped, as protobuf prescribes.
-pub(super) fn fields(
+fn fields(
     message: &Message,
     mut bytes: &[u8],
     object: &mut Map<String, Value>,
-    depth: usize,
+    limits: Limits<'_>,
 ) -> Result<(), DecodeError> {
-    if depth > DEPTH_MAX {
+    if limits.depth > DEPTH_MAX {
         return Err(DecodeError::TooDeep);
     }
     while !bytes.is_empty() {
         let (number, raw) = take_field(&mut bytes).ok_or_else(malformed)?;
         if let Some(known) = message.fields.iter().find(|field| field.number == number) {
-            field(known, raw, object, depth).map_err(|error| error.within(known.name))?;
+            field(known, raw, object, limits).map_err(|error| error.within(known.name))?;
         }
     }
     Ok(())
@@ -34,10 +74,10 @@ fn field(
     field: &Field,
     raw: Raw<'_>,
     object: &mut Map<String, Value>,
-    depth: usize,
+    limits: Limits<'_>,
 ) -> Result<(), DecodeError> {
     if let Some(message) = field.inlined() {
-        return fields(message, nested(raw)?, object, depth);
+        return fields(message, nested(raw)?, object, limits);
     }
     match field.label {
         Label::List => {
@@ -45,15 +85,15 @@ fn field(
                 .entry(field.name)
                 .or_insert_with(|| Value::Array(Vec::new()))
             {
-                items(field.r#type, raw, list, depth)?;
+                items(field.r#type, raw, list, limits)?;
             }
         }
         Label::Map => {
-            let (key, value) = entry(field.r#type, nested(raw)?, depth)?;
+            let (key, value) = entry(field.r#type, nested(raw)?, limits)?;
             object.entry(field.name).or_insert(Value::Null)[key] = value;
         }
         Label::Plain | Label::Pointer => {
-            let value = value(field.r#type, raw, depth)?;
+            let value = value(field.r#type, raw, limits)?;
             let is_unset = value.is_null() || field.label == Label::Plain && is_zero(field.r#type, &value);
             if !is_unset {
                 object.insert(field.name.to_owned(), value);
@@ -64,19 +104,19 @@ fn field(
 }
 
 /// Appends one item, or several packed integers.
-fn items(r#type: Type, raw: Raw<'_>, list: &mut Vec<Value>, depth: usize) -> Result<(), DecodeError> {
+fn items(r#type: Type, raw: Raw<'_>, list: &mut Vec<Value>, limits: Limits<'_>) -> Result<(), DecodeError> {
     let (Type::Int32 | Type::Int64, Raw::Bytes(mut packed)) = (r#type, raw) else {
-        list.push(value(r#type, raw, depth)?);
+        list.push(value(r#type, raw, limits)?);
         return Ok(());
     };
     while !packed.is_empty() {
         let item = prost::encoding::decode_varint(&mut packed).map_err(|_| malformed())?;
-        list.push(value(r#type, Raw::Varint(item), depth)?);
+        list.push(value(r#type, Raw::Varint(item), limits)?);
     }
     Ok(())
 }
 
-fn entry(r#type: Type, mut bytes: &[u8], depth: usize) -> Result<(String, Value), DecodeError> {
+fn entry(r#type: Type, mut bytes: &[u8], limits: Limits<'_>) -> Result<(String, Value), DecodeError> {
     let mut key = String::new();
     let mut raw = Raw::Bytes(&[]);
     while !bytes.is_empty() {
@@ -86,15 +126,20 @@ fn entry(r#type: Type, mut bytes: &[u8], depth: usize) -> Result<(String, Value)
             _ => {}
         }
     }
-    Ok((key, value(r#type, raw, depth)?))
+    Ok((key, value(r#type, raw, limits)?))
 }
 
-fn value(r#type: Type, raw: Raw<'_>, depth: usize) -> Result<Value, DecodeError> {
+fn value(r#type: Type, raw: Raw<'_>, limits: Limits<'_>) -> Result<Value, DecodeError> {
+    limits.spend(match raw {
+        Raw::Bytes(text) if r#type == Type::Json => VALUE_BYTES + weight_of_embedded(text),
+        Raw::Bytes([_, ..]) if r#type.message().is_some() => VALUE_BYTES + MAPPING_BYTES,
+        _ => VALUE_BYTES,
+    })?;
     let Some(message) = r#type.message() else {
         return leaves::decode(r#type, raw).ok_or_else(malformed);
     };
     let mut object = Map::new();
-    fields(message, nested(raw)?, &mut object, depth + 1)?;
+    fields(message, nested(raw)?, &mut object, limits.deeper())?;
     if !message.is_union() {
         return Ok(object.into());
     }
@@ -110,6 +155,12 @@ fn value(r#type: Type, raw: Raw<'_>, depth: usize) -> Result<Value, DecodeError>
     } else {
         false.into()
     }))
+}
+
+/// Embedded JSON is a text in a message of its own.
+fn weight_of_embedded(mut message: &[u8]) -> usize {
+    let texts = std::iter::from_fn(|| take_field(&mut message)).filter_map(|(_, raw)| nested(raw).ok());
+    texts.map(weight_of_json).max().unwrap_or(0)
 }
 
 fn is_zero(r#type: Type, value: &Value) -> bool {

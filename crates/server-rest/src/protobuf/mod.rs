@@ -42,6 +42,9 @@ pub enum DecodeError {
     /// The nesting exceeds the limit.
     #[error("the body has messages nested deeper than {}", decode::DEPTH_MAX)]
     TooDeep,
+    /// The document would take too much memory.
+    #[error("the body has too many values: split the object")]
+    TooMany,
 }
 
 /// A document does not fit the message of its kind.
@@ -97,7 +100,7 @@ pub fn decode(bytes: &[u8]) -> Result<Value, DecodeError> {
         ("apiVersion".to_owned(), api_version.into()),
         ("kind".to_owned(), kind.into()),
     ]);
-    decode::fields(message, &body, &mut document, 0)?;
+    decode::document(message, &body, &mut document)?;
     Ok(document.into())
 }
 

@@ -4,8 +4,13 @@ use std::sync::Arc;
 
 use skep_access::fingerprint;
 
-use super::{oidc::Provider, token_cache::TokenCache, token_file::WatchedTokenFile};
-use crate::{AccessConfig, ServerConfig, ServerError, audit::Audit, replica::Replica};
+use super::{meter::Allowance, oidc::Provider, token_cache::TokenCache, token_file::WatchedTokenFile};
+use crate::{
+    AccessConfig, ServerConfig, ServerError,
+    audit::Audit,
+    replica::Replica,
+    shares::{PerKey, Tenant},
+};
 
 pub(crate) struct Authorizer {
     pub replica: Arc<Replica>,
@@ -15,6 +20,7 @@ pub(crate) struct Authorizer {
     pub(super) token_file: Option<WatchedTokenFile>,
     pub oidc: Option<Provider>,
     pub(super) cache: TokenCache,
+    pub(super) allowances: PerKey<Tenant, Allowance>,
 }
 
 impl Authorizer {
@@ -41,6 +47,7 @@ impl Authorizer {
             own_token: (!config.token.is_empty()).then(|| fingerprint(&config.token)),
             oidc: oidc.map(Provider::new),
             cache: TokenCache::default(),
+            allowances: PerKey::default(),
         })
     }
 

@@ -1,8 +1,9 @@
 //! Keeps descriptions from showing related objects that the caller may not list.
 
 use skep_access::{Attributes, Caller, allows};
-use skep_api::{Kind, Object, yaml};
+use skep_api::{Kind, Object};
 use skep_observe_render::related;
+use skep_server_rest::shape;
 use skep_state::State;
 
 /// The object's own fields, if the caller may not see its whole description.
@@ -29,7 +30,7 @@ pub(crate) fn restricted_description(state: &State, caller: &Caller, object: &Ob
     }
     Some(format!(
         "{}\nEvents and related objects are left out: User {:?} cannot {missing}\n",
-        yaml::to_string(&document),
+        shape::to_yaml(&document),
         caller.user.name
     ))
 }

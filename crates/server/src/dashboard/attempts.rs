@@ -1,4 +1,5 @@
-//! [`Attempts`]: limits the rate of failed sign-ins, in constant memory.
+//! [`Attempts`]: limits the rate of failed sign-ins, in constant memory. A client that has signed in before has an allowance
+//! of its own, which strangers cannot use up.
 
 use std::{
     collections::HashMap,
@@ -9,7 +10,10 @@ use std::{
 };
 
 use skep_sys::Locked;
-use tokio::time::Instant;
+use tokio::{
+    sync::MutexGuard,
+    time::{Instant, timeout},
+};
 
 /// Keys share this many token buckets by a keyed hash, so that no flood of names resets a limit.
 const BUCKETS: u64 = 16_384;
@@ -18,7 +22,7 @@ const OF_USER_AT_ADDRESS: Limit = Limit {
     burst: 5,
     interval: Duration::from_secs(60),
 };
-/// More than one address gets, which therefore cannot lock the user out.
+/// More than one address gets, which therefore cannot lock the user out of new clients.
 const OF_USER: Limit = Limit {
     burst: 20,
     interval: Duration::from_secs(20),
@@ -28,11 +32,23 @@ const OF_ADDRESS: Limit = Limit {
     interval: Duration::from_secs(5),
 };
 
+/// How long a stranger waits for those before it.
+const TURN_TIMEOUT: Duration = Duration::from_secs(10);
+
 #[derive(Default)]
 pub(crate) struct Attempts {
     hasher: RandomState,
     /// When each bucket is full again.
     full_at: Mutex<HashMap<Bucket, Instant>>,
+    /// One stranger at a time waits for a password's hash, so that a known client waits for at most one of them.
+    turn: tokio::sync::Mutex<()>,
+}
+
+/// How a client shows that it has signed in as a user before.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Known<'a> {
+    Browser(&'a str),
+    Network(IpAddr),
 }
 
 /// An attempt, which counts as failed until it is refunded.
@@ -57,6 +73,21 @@ impl Attempts {
                 self.hasher.hash_one((user, network)) % BUCKETS,
             ));
         }
+        self.take(buckets)
+    }
+
+    /// As [`Attempts::charge`]. These buckets lie behind those of strangers.
+    pub(super) fn charge_known(&self, client: Known<'_>, user: &str) -> Result<Charge, Duration> {
+        let bucket = BUCKETS + self.hasher.hash_one((user, client)) % BUCKETS;
+        self.take(vec![(OF_USER_AT_ADDRESS, bucket)])
+    }
+
+    /// `None` if too many other strangers wait.
+    pub(super) async fn turn_of_stranger(&self) -> Option<MutexGuard<'_, ()>> {
+        timeout(TURN_TIMEOUT, self.turn.lock()).await.ok()
+    }
+
+    fn take(&self, buckets: Vec<Bucket>) -> Result<Charge, Duration> {
         let now = Instant::now();
         let mut full_at = self.full_at.locked();
         let waits = buckets.iter().filter_map(|bucket @ (limit, _)| {
@@ -108,5 +139,16 @@ mod tests {
         let attempts = Attempts::default();
         let names = (0..100).filter(|name: &u8| attempts.charge(address(1), Some(&name.to_string())).is_ok());
         assert_eq!(names.count(), 30);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_known_client_has_its_own_five_attempts_whatever_strangers_do() {
+        let attempts = Attempts::default();
+        for number in (0..30).cycle().take(300) {
+            attempts.charge(address(number), Some("ann")).ok();
+        }
+        assert!(attempts.charge(address(99), Some("ann")).is_err());
+        let own = (0..100).filter(|_| attempts.charge_known(Known::Browser("phone"), "ann").is_ok());
+        assert_eq!(own.count(), 5);
     }
 }

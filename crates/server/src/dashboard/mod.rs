@@ -6,8 +6,10 @@ mod account;
 mod attempts;
 mod body;
 mod code_flow;
+mod draft;
 mod edit;
 mod files;
+mod known_networks;
 mod links;
 mod manual;
 mod nodes;
@@ -64,6 +66,7 @@ pub(crate) struct Dashboard {
     pub manual: Manual,
     pub operations: Operations,
     pub attempts: attempts::Attempts,
+    pub known_networks: known_networks::KnownNetworks,
     pub config: DashboardConfig,
 }
 
@@ -102,7 +105,7 @@ async fn route(dashboard: &Arc<Dashboard>, request: &Parts, body: Incoming) -> R
             let (media_type, text) = files::find(path).ok_or_else(not_found)?;
             return Ok(content(media_type, text));
         }
-        (&Method::POST, Some("edit")) => edit::answer(request, body).await?,
+        (&Method::POST, Some("edit")) => edit::answer(&dashboard.authorizer, request, body).await?,
         (&Method::POST, Some(name)) => {
             let step = name.strip_prefix("session").ok_or_else(not_found)?;
             sign_in::answer(dashboard, step, request, body).await?

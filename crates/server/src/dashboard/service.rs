@@ -16,6 +16,7 @@ use crate::{
     clock::now,
     failure::Failure,
     login::{Password, Session, password, session},
+    shares::Tenant,
 };
 
 const SESSION_SECONDS: std::ops::RangeInclusive<u64> = 60..=12 * 3600;
@@ -51,7 +52,12 @@ impl dashboard_server::Dashboard for DashboardService {
         let session = session_token(&dashboard.replica, &caller, Duration::from_secs(seconds))?;
         Ok(Response::new(CreateLinkResponse {
             origin: origin.clone(),
-            path: format!("{ROOT}#code={}", dashboard.links.create(session.token, now())),
+            path: format!(
+                "{ROOT}#code={}",
+                dashboard
+                    .links
+                    .create(Tenant::of(&caller.user), session.token, now())
+            ),
             valid_seconds: LINK_LIFETIME.as_secs().min(seconds),
             user: caller.user.name.clone(),
         }))

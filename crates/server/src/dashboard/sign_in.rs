@@ -10,12 +10,19 @@ use skep_access::{Attributes, Caller, Source, User};
 use skep_server_rest::ApiError;
 use tokio::time::timeout;
 
-use super::{Dashboard, attempts::Charge, body::read_json, code_flow::CodeFlow, not_found};
+use super::{
+    Dashboard,
+    attempts::{Charge, Known},
+    body::read_json,
+    code_flow::CodeFlow,
+    not_found,
+};
 use crate::{
     authorize::{authenticate, caller, no_credentials, session_token},
     clock::now,
     failure::Failure,
     login::{Method, Password, Session, password, session},
+    shares::network,
 };
 
 const CODE_HEADER: &str = "skep-sign-in-code";
@@ -27,11 +34,7 @@ const STORE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The client's address, in a request's extensions.
 #[derive(Clone, Copy)]
-pub(crate) struct Peer {
-    pub address: IpAddr,
-    /// The key of the rate limit: the client's address, or its IPv6 prefix.
-    pub network: IpAddr,
-}
+pub(crate) struct Peer(pub IpAddr);
 
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
@@ -39,6 +42,8 @@ struct Form {
     user: String,
     password: String,
     new_password: String,
+    /// From the browser's last sign-in with a password.
+    browser: String,
     redirect_uri: String,
     code: String,
     verifier: String,
@@ -61,7 +66,7 @@ pub(super) async fn answer(
 ) -> Result<Value, ApiError> {
     let form = match step {
         "" => Form::default(),
-        _ => read_json(request, body, BODY_BYTES_MAX).await?,
+        _ => read_json(request, body, BODY_BYTES_MAX, None).await?,
     };
     let call = SignIn {
         dashboard,
@@ -124,9 +129,9 @@ impl SignIn<'_> {
 
     async fn with_password(&self) -> Result<Value, ApiError> {
         let verified = self.verify_password(&self.form.user).await?;
-        let Password { user, salt, .. } = verified
+        let password = verified
             .ok_or_else(|| Failure::Unauthenticated("the name or the password is wrong".to_owned()))?;
-        self.begin(user, Method::Password { salt }).await
+        self.begin_with(password).await
     }
 
     /// Ends all sessions of the user, and begins a new one for this browser.
@@ -136,17 +141,48 @@ impl SignIn<'_> {
         let new = Password::new(old.user.clone(), &self.form.new_password).await?;
         new.store(&self.dashboard.replica, Some(&old)).await?;
         self.audit(self.caller.clone(), Ok("changed the password".to_owned()));
-        self.begin(new.user, Method::Password { salt: new.salt }).await
+        self.begin_with(new).await
+    }
+
+    async fn begin_with(&self, password: Password) -> Result<Value, ApiError> {
+        let browser = password.browser_token();
+        let Password { user, salt, .. } = password;
+        let mut answer = self.begin(user, Method::Password { salt }).await?;
+        answer["browser"] = browser.into();
+        Ok(answer)
     }
 
     async fn verify_password(&self, user: &str) -> Result<Option<Password>, ApiError> {
-        let charge = self.charge(Some(user))?;
+        let attempts = &self.dashboard.attempts;
+        let known = self.known(user);
+        let charge = match known {
+            Some(client) => attempts.charge_known(client, user).map_err(too_many)?,
+            None => self.charge(Some(user))?,
+        };
         let stored = Password::of(&self.dashboard.replica.read(false).await?, user);
+        let _turn = match known {
+            Some(_) => None,
+            None => Some(attempts.turn_of_stranger().await.ok_or_else(password::busy)?),
+        };
         let verified = password::verify(stored, &self.form.password).await?;
         if verified.is_some() {
-            self.dashboard.attempts.refund(charge);
+            attempts.refund(charge);
         }
         Ok(verified)
+    }
+
+    /// The browser comes first, since strangers may share its address.
+    fn known(&self, user: &str) -> Option<Known<'_>> {
+        let state = self.dashboard.replica.view();
+        let browser = self.form.browser.as_str();
+        if Password::of(&state, user).is_some_and(|password| password.knows_browser(browser)) {
+            return Some(Known::Browser(browser));
+        }
+        let address = self.address()?;
+        self.dashboard
+            .known_networks
+            .contains(user, address, now(), || Session::all(&state))
+            .then(|| Known::Network(network(address)))
     }
 
     /// The issuer's URL; `null` without a provider, or if that only issues tokens to programs.
@@ -216,6 +252,7 @@ impl SignIn<'_> {
 
     async fn store(&self, session: &Session) -> Result<(), Failure> {
         session.store(&self.dashboard.replica).await?;
+        self.dashboard.known_networks.add(session);
         let method = session.method.name();
         tracing::info!(
             user = session.user.name,
@@ -241,21 +278,18 @@ impl SignIn<'_> {
             method,
             created: now(),
             expires: now().plus(self.dashboard.config.session_lifetime),
-            address: String::from_iter(self.peer().map(|peer| peer.address.to_canonical().to_string())),
+            address: String::from_iter(self.address().map(|address| address.to_canonical().to_string())),
             user_agent: user_agent.chars().take(USER_AGENT_CHARS_MAX).collect(),
         }
     }
 
     fn charge(&self, user: Option<&str>) -> Result<Charge, ApiError> {
-        let network = self.peer().map(|peer| peer.network);
-        self.dashboard.attempts.charge(network, user).map_err(|wait| {
-            let message = format!("too many failed attempts: try again in {} s", wait.as_secs() + 1);
-            ApiError::new(StatusCode::TOO_MANY_REQUESTS, message)
-        })
+        let network = self.address().map(network);
+        self.dashboard.attempts.charge(network, user).map_err(too_many)
     }
 
-    fn peer(&self) -> Option<&Peer> {
-        self.request.extensions.get()
+    fn address(&self) -> Option<IpAddr> {
+        self.request.extensions.get().map(|Peer(address)| *address)
     }
 
     fn user(&self) -> Result<&User, Failure> {
@@ -287,6 +321,11 @@ impl SignIn<'_> {
             );
         }
     }
+}
+
+fn too_many(wait: Duration) -> ApiError {
+    let message = format!("too many failed attempts: try again in {} s", wait.as_secs() + 1);
+    ApiError::new(StatusCode::TOO_MANY_REQUESTS, message)
 }
 
 /// True for the session of this request.

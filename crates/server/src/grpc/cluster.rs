@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use skep_access::{Attributes, Caller};
-use skep_api::{Kind, Object, convert, explain};
+use skep_access::{Attributes, Caller, Reach};
+use skep_api::{Kind, Object, Struct, convert, explain};
 use skep_grpc::cluster_server::Cluster;
 use skep_pki::Identity;
 use skep_proto::{
@@ -75,6 +75,15 @@ impl ClusterService {
         Ok(kind)
     }
 
+    /// A plan authorizes each object by itself, and forecasts the whole cluster even if all of them are refused.
+    fn screen_plan<T>(&self, request: &Request<T>, objects: &[Struct]) -> Result<(), Failure> {
+        self.authorizer
+            .require_reach(&caller(request.extensions()).user, Reach::Reads)?;
+        objects
+            .iter()
+            .try_for_each(|object| writes::check_keys(&convert::value_from_struct(object.clone())))
+    }
+
     /// For answers that may name objects of these kinds in any namespace.
     fn authorize_everywhere<T>(&self, request: &Request<T>, kinds: &[Kind]) -> Result<(), Failure> {
         let caller = caller(request.extensions());
@@ -116,10 +125,12 @@ impl Cluster for ClusterService {
     }
 
     async fn plan(&self, request: Request<PlanRequest>) -> RpcResult<PlanResponse> {
+        self.screen_plan(&request, &request.get_ref().objects)?;
         answer(write::plan(&self.writer, &caller(request.extensions()), request.into_inner()).await)
     }
 
     async fn apply_plan(&self, request: Request<ApplyPlanRequest>) -> RpcResult<ApplyPlanResponse> {
+        self.screen_plan(&request, &request.get_ref().objects)?;
         answer(write::apply_plan(&self.writer, &caller(request.extensions()), request.into_inner()).await)
     }
 

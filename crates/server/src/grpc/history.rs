@@ -120,7 +120,7 @@ pub(crate) async fn changes(
                 skep_access::allows(&present, &caller.user, &list)
             })
     };
-    let _guard = service.history.read_lock().await?;
+    let _guard = service.history.read_lock(&caller.user).await?;
     let archive = service.history.archive().await?;
     Ok(long(|| archive.changes(&query, may_list))?)
 }
@@ -155,7 +155,7 @@ async fn object(
         .authorizer
         .authorize(&caller, &Attributes::object("get", kind, &key))?;
     let at = Time::from_millis(request.at_millis).min(now());
-    let state = service.history.state_at(at).await?;
+    let state = service.history.state_at(&caller.user, at).await?;
     let found = state
         .object(kind, &key)
         .cloned()
@@ -187,7 +187,7 @@ async fn page(
         ),
     )?;
     let at = Time::from_millis(at_millis).min(now());
-    let state = service.history.state_at(at).await?;
+    let state = service.history.state_at(&caller.user, at).await?;
     let paging = Paging {
         limit: list.limit as usize,
         token: &list.r#continue,

@@ -44,6 +44,9 @@ pub(crate) use self::{
 };
 use crate::failure::Failure;
 
+/// The largest message that is received: above the largest object, so that an oversized object gets a specific error.
+pub(crate) const MESSAGE_BYTES_MAX: usize = 16 * 1024 * 1024;
+
 type RpcResult<T> = Result<Response<T>, Status>;
 
 fn answer<T>(result: Result<T, Failure>) -> RpcResult<T> {

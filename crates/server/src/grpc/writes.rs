@@ -11,6 +11,7 @@ use skep_proto::{
     patch_request::Type,
     request::{Delete, DeleteOptions, Evict, PatchType, Subresource, Target, WriteOptions, Written},
 };
+use skep_server_rest::shape;
 
 use crate::{
     failure::Failure,
@@ -192,6 +193,7 @@ async fn write(
         caller,
         &attributes.subresource(subresource.map_or("", Subresource::as_str)),
     )?;
+    check_keys(body)?;
     caller.record_request(|| body.clone());
     let written = Editor::new(writer, caller, options)?.write(target, edit).await?;
     caller.record_response(|| written.object.to_value());
@@ -209,6 +211,10 @@ async fn write(
         result: result.into(),
         warnings,
     })
+}
+
+pub(super) fn check_keys(document: &Value) -> Result<(), Failure> {
+    shape::check_keys(document).map_err(|error| Failure::TooLarge(error.message))
 }
 
 /// The permission to scale, evict or delete an object is not the permission to read it.

@@ -7,13 +7,21 @@ use std::{
     time::Duration,
 };
 
+use skep_access::User;
 use skep_api::Time;
 use skep_observe_history::{Archive, Continuity, HistoryError, Journal, Retention};
 use skep_state::State;
 use skep_store::Vault;
 use tokio::{sync::Mutex, time};
 
-use crate::{ServerConfig, blocking::long, clock::now, failure::Failure, replica::Replica};
+use crate::{
+    ServerConfig,
+    blocking::long,
+    clock::now,
+    failure::Failure,
+    replica::Replica,
+    shares::{PerKey, Tenant},
+};
 
 /// Changes within this time are written together.
 const BATCH_INTERVAL: Duration = Duration::from_millis(100);
@@ -41,6 +49,8 @@ pub(crate) struct History {
     journal: Mutex<Option<Journal>>,
     /// Locked for the whole of a query: each may take as much memory as the state.
     reading: Arc<Mutex<Cached>>,
+    /// One query of each tenant waits for that lock at a time.
+    turns: PerKey<Tenant, Mutex<()>>,
 }
 
 /// The journal's directory in a data directory.
@@ -94,6 +104,7 @@ impl History {
             retention: config.history,
             journal: Mutex::default(),
             reading: Arc::default(),
+            turns: PerKey::default(),
         }
     }
 
@@ -148,14 +159,22 @@ impl History {
         Ok(archive.await?)
     }
 
-    pub(crate) async fn read_lock(&self) -> Result<tokio::sync::MutexGuard<'_, Cached>, Failure> {
-        let read_lock = time::timeout(QUEUE_TIMEOUT, self.reading.lock()).await;
-        read_lock
+    pub(crate) async fn read_lock(
+        &self,
+        user: &User,
+    ) -> Result<tokio::sync::MutexGuard<'_, Cached>, Failure> {
+        let in_turn = async {
+            let turn = self.turns.get(Tenant::of(user), Mutex::default);
+            let _turn = turn.lock().await;
+            self.reading.lock().await
+        };
+        time::timeout(QUEUE_TIMEOUT, in_turn)
+            .await
             .map_err(|_| Failure::Unavailable("the history is busy with other queries: try again".to_owned()))
     }
 
-    pub(crate) async fn state_at(&self, at: Time) -> Result<State, Failure> {
-        let mut cached = self.read_lock().await?;
+    pub(crate) async fn state_at(&self, user: &User, at: Time) -> Result<State, Failure> {
+        let mut cached = self.read_lock(user).await?;
         cached.take_if(|(time, _)| *time != at);
         if let Some((_, state)) = &*cached {
             return Ok(state.clone());

@@ -18,7 +18,10 @@ use tokio::sync::{Semaphore, watch};
 use tonic::{Status, body::Body, service::Routes};
 use tower::Service;
 
-use super::client::{Client, Proof};
+use super::{
+    client::{Client, Proof},
+    messages,
+};
 use crate::{
     authorize::{
         impersonated, no_credentials,
@@ -150,12 +153,20 @@ impl Gateway {
             head.extensions.insert(identity.clone());
         }
         if let (Destination::Dashboard, Some(address)) = (destination, self.address) {
-            head.extensions.insert(dashboard::Peer {
-                address,
-                network: super::anonymous::network(address),
-            });
+            head.extensions.insert(dashboard::Peer(address));
         }
+        let is_machine = matches!(
+            proof.identity(),
+            Some(Identity::Node { .. } | Identity::Server { .. })
+        );
+        let user = caller.user.clone();
         head.extensions.insert(caller);
+        if destination == Destination::Grpc && !is_machine && !user.is_master() {
+            let (body, _charge) = messages::metered(body, self.handlers.authorizer.clone(), user);
+            let call = self.routes.clone().call(Request::from_parts(head, body));
+            let Ok(response) = call.await;
+            return Ok(response);
+        }
         Ok(self.route(destination, Request::from_parts(head, body)).await)
     }
 

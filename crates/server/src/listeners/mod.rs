@@ -6,6 +6,7 @@ mod client;
 mod connection;
 mod connection_limit;
 mod gateway;
+mod messages;
 mod network;
 mod revocable;
 mod socket;

@@ -4,7 +4,9 @@ use std::{ops::RangeInclusive, time::Duration};
 
 use argon2::{Algorithm, Argon2, Params, Version};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use hmac::{Hmac, KeyInit, Mac};
 use serde::{Deserialize, Serialize};
+use sha2::Sha256;
 use skep_access::User;
 use skep_state::State;
 use subtle::ConstantTimeEq;
@@ -71,6 +73,26 @@ impl Password {
         record::get(state, &id_of(user))
     }
 
+    /// A token for a browser that has signed in. It grants nothing but an own allowance of attempts, and ends with the password.
+    pub(crate) fn browser_token(&self) -> String {
+        self.token_of(&STANDARD.encode(rand::random::<[u8; 12]>()))
+    }
+
+    /// True for a result of [`Password::browser_token`], also of another server.
+    pub(crate) fn knows_browser(&self, token: &str) -> bool {
+        token
+            .split_once('.')
+            .is_some_and(|(id, _)| self.token_of(id).as_bytes().ct_eq(token.as_bytes()).into())
+    }
+
+    /// The key depends on the salt, which the browser never sees: a token does not help to guess the password.
+    fn token_of(&self, id: &str) -> String {
+        let mac =
+            Hmac::<Sha256>::new_from_slice(self.hash.as_bytes()).expect("HMAC takes keys of any length");
+        let signature = mac.chain_update(id).finalize().into_bytes();
+        format!("{id}.{}", STANDARD.encode(signature))
+    }
+
     /// Stores it and revokes the user's sessions. With `replaces`, only while that is still the user's password.
     pub(crate) async fn store(&self, replica: &Replica, replaces: Option<&Self>) -> Result<(), Failure> {
         let name = &self.user.name;
@@ -115,10 +137,14 @@ pub(crate) fn is_current(state: &State, user: &str, salt: &str) -> bool {
     Password::of(state, user).is_some_and(|password| password.salt == salt)
 }
 
+pub(crate) fn busy() -> Failure {
+    Failure::Unavailable("the server is busy with other sign-ins: try again".to_owned())
+}
+
 async fn derive(text: String, salt: String, cost: Cost) -> Result<String, Failure> {
     let permit = timeout(QUEUE_TIMEOUT, HASHING.acquire())
         .await
-        .map_err(|_| Failure::Unavailable("the server is busy with other sign-ins: try again".to_owned()))?;
+        .map_err(|_| busy())?;
     let hash = blocking::spawn(move || {
         // The work goes on if the client disconnects, and so has to hold the permit.
         let _permit = permit;

@@ -10,12 +10,19 @@ use skep_proto::BrowserSession;
 use skep_state::{Change, State};
 
 use super::record::{self, Record, id_of};
-use crate::{clock::now, failure::Failure, replica::Replica};
+use crate::{
+    clock::now,
+    failure::Failure,
+    replica::Replica,
+    shares::{self, Tenant},
+};
 
 const TOKEN_PREFIX: &str = "skep-session-";
 
-/// Beyond these, a new session displaces the one that would end first.
-const OF_USER_MAX: usize = 32;
+/// Beyond this many of its tenant, a new session displaces the tenant's one that would end first.
+const OF_TENANT_MAX: usize = 32;
+
+/// Beyond this many, the tenant with the most loses one.
 const IN_ALL_MAX: usize = 2000;
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -107,17 +114,24 @@ impl Session {
 
     fn displaces(&self, mut others: Vec<Self>) -> Vec<String> {
         others.sort_by_key(|other| Reverse(other.expires));
-        let mut of_user = 1;
-        let mut in_all = 1;
+        let tenant = Tenant::of(&self.user);
+        let mut of_tenant = 1;
+        let mut kept = Vec::new();
         let mut displaced = Vec::new();
         for other in others {
-            let is_own = other.belongs_to(&self.user.name);
-            if other.expires <= self.created || in_all == IN_ALL_MAX || is_own && of_user == OF_USER_MAX {
+            let is_own = Tenant::of(&other.user) == tenant;
+            if other.expires <= self.created || is_own && of_tenant == OF_TENANT_MAX {
                 displaced.push(other.id);
             } else {
-                in_all += 1;
-                of_user += usize::from(is_own);
+                of_tenant += usize::from(is_own);
+                kept.push(other);
             }
+        }
+        kept.reverse();
+        while kept.len() >= IN_ALL_MAX
+            && let Some(index) = shares::displaced(kept.iter().map(|other| Tenant::of(&other.user)))
+        {
+            displaced.push(kept.remove(index).id);
         }
         displaced
     }
@@ -181,7 +195,7 @@ mod tests {
     #[test]
     fn a_new_session_displaces_expired_ones_and_the_shortest_beyond_a_limit() {
         let of_ann = |count| (100..100 + count).map(|expires| session("ann", expires));
-        let others = of_ann(OF_USER_MAX).chain([session("bob", 10), session("bob", 11)]);
+        let others = of_ann(OF_TENANT_MAX).chain([session("bob", 10), session("bob", 11)]);
         assert_eq!(
             session("ann", 50).displaces(others.collect()),
             ["ann-100", "bob-10"]
@@ -190,5 +204,14 @@ mod tests {
             session("bob", 50).displaces(of_ann(IN_ALL_MAX).collect()),
             ["ann-100"]
         );
+    }
+
+    #[test]
+    fn the_accounts_of_a_namespace_displace_only_each_other() {
+        let account = |number| session(&format!("system:serviceaccount:team:a{number}"), 100 + number);
+        let others = (0..OF_TENANT_MAX).map(account).chain([session("boss", 20)]);
+        assert_eq!(account(50).displaces(others.collect()), [account(0).id]);
+        let crowd = (1..IN_ALL_MAX).map(account).chain([session("boss", 20)]);
+        assert_eq!(session("bob", 50).displaces(crowd.collect()), [account(1).id]);
     }
 }

@@ -187,6 +187,7 @@ impl Handles {
                 self.tunneled.sender.clone(),
             ),
             attempts: Default::default(),
+            known_networks: Default::default(),
             config: self.dashboard.clone(),
         };
         let rest = Rest {

@@ -19,18 +19,15 @@ use crate::{
     ServerConfig,
     dashboard::{Dashboard, DashboardService},
     grpc::{
-        AccessService, ClusterService, ImagePeerService, JoinService, MembersService, MeshService,
-        NodeService, NodesService, PeerService, PodSecurityService, RaftService, SealingKeysService,
-        TrustService, UpgradesService, WhatIfService,
+        AccessService, ClusterService, ImagePeerService, JoinService, MESSAGE_BYTES_MAX, MembersService,
+        MeshService, NodeService, NodesService, PeerService, PodSecurityService, RaftService,
+        SealingKeysService, TrustService, UpgradesService, WhatIfService,
     },
     images,
     peers::MESSAGE_BYTES_MAX as PEER_MESSAGE_BYTES_MAX,
 };
 
-/// The largest message that is received: above the largest object, so that an oversized object gets a specific error.
-const MESSAGE_BYTES_MAX: usize = 16 * 1024 * 1024;
-
-/// The same for unauthenticated clients: a token or a few certificates, and a CSR.
+/// The largest message of unauthenticated clients: a token or a few certificates, and a CSR.
 const JOIN_MESSAGE_BYTES_MAX: usize = 64 * 1024;
 
 /// The services for clients and agents, the same on every listener.

@@ -16,9 +16,13 @@ use tokio::{sync::watch, time::timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::process::Process;
-use crate::{client_process::Connections, clock::now};
+use crate::{
+    client_process::Connections,
+    clock::now,
+    shares::{Tenant, displaced},
+};
 
-/// Beyond this many, the oldest job that has ended is forgotten.
+/// Beyond this many, the tenant with the most ended jobs loses its oldest.
 const JOBS_MAX: usize = 64;
 
 /// The end of a longer output is kept.
@@ -71,10 +75,12 @@ impl Jobs {
         if jobs.iter().any(|job| job.id == id && job.belongs_to(user)) {
             return None;
         }
-        if jobs.len() >= JOBS_MAX
-            && let Some(oldest) = jobs.iter().position(|job| job.phase() != Phase::Running)
-        {
-            jobs.remove(oldest);
+        if jobs.len() >= JOBS_MAX {
+            let ended =
+                Vec::from_iter((0..jobs.len()).filter(|index| jobs[*index].phase() != Phase::Running));
+            if let Some(oldest) = displaced(ended.iter().map(|index| Tenant::of(&jobs[*index].owner))) {
+                jobs.remove(ended[oldest]);
+            }
         }
         let job = Arc::new(Job {
             id: id.to_owned(),

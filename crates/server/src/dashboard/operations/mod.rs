@@ -19,35 +19,39 @@ mod uploads;
 use std::{path::Path, sync::Arc, time::Duration};
 
 use http::{Method, StatusCode, request::Parts};
-use http_body_util::BodyExt;
 use hyper::body::{Body as _, Incoming};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use skep_access::Caller;
+use skep_access::{Attributes, Caller, Reach, is_administrator};
 use skep_deploy_operation::{Action, Name, Operation, Query};
 use skep_server_rest::ApiError;
-use tokio::time::timeout;
 
 use self::{
     jobs::Jobs,
     process::Process,
-    slots::{Slot, Slots},
+    slots::{COMMON_SLOTS, Holder, Slot, Slots},
     uploads::Uploads,
 };
+use super::body::receive;
 use crate::{
     authorize::{Authorizer, caller, no_credentials},
     blocking::long,
     client_process::Connections,
     failure::Failure,
     replica::Replica,
+    shares::Tenant,
 };
 
 /// The prefix of all paths here.
 pub(super) const PATH: &str = "/dashboard/api/operations";
 
 /// 8 MiB of files in base64, and their names.
-const REQUEST_BYTES_MAX: u64 = 12 << 20;
+const ACTION_BYTES_MAX: usize = 12 << 20;
+const QUERY_BYTES_MAX: usize = 8 << 10;
 const REQUEST_TIMEOUT: Duration = Duration::from_mins(5);
+
+/// The processes of one tenant, and of one namespace, in each pool.
+const SHARE: usize = 3;
 
 /// The operations of this server. They are kept in memory only.
 pub(crate) struct Operations {
@@ -67,8 +71,8 @@ impl Operations {
             replica,
             authorizer,
             connections,
-            query_slots: Slots::new(0),
-            action_slots: Slots::new(1),
+            query_slots: Slots::new(0, SHARE),
+            action_slots: Slots::new(1, SHARE),
             jobs: Jobs::default(),
             uploads: Uploads::default(),
         }
@@ -85,8 +89,8 @@ impl Operations {
             (&Method::POST, "query") => self.query(&caller, body).await,
             (&Method::POST, "upload") => {
                 let right = rights::to_deploy(&parameter(request, "namespace"));
-                self.authorizer.authorize(&caller, &right)?;
-                Ok(self.uploads.receive(&caller.user, body).await?.into())
+                let holder = self.authorize(&caller, &right)?;
+                Ok(self.uploads.receive(&caller.user, holder, body).await?.into())
             }
             (&Method::GET, "") => Ok(self.jobs.list(&caller.user)),
             (&Method::GET, id) => {
@@ -109,15 +113,17 @@ impl Operations {
     }
 
     async fn query(&self, caller: &Caller, body: Incoming) -> Result<Value, ApiError> {
-        let slot = self.query_slots.take(&caller.user)?;
-        let query: Query = parse(body).await?;
-        self.authorizer.authorize(caller, &rights::of_query(&query))?;
+        let query: Query = self.parse(caller, body, QUERY_BYTES_MAX).await?;
+        let slot = take(
+            &self.query_slots,
+            self.authorize(caller, &rights::of_query(&query))?,
+        )?;
         self.ask(caller, Operation::Query(query), slot).await
     }
 
     /// The status of a channel, for a caller that is authorized already.
     pub(super) async fn channel(&self, caller: &Caller, directory: &Path) -> Result<Value, ApiError> {
-        let slot = self.query_slots.take(&caller.user)?;
+        let slot = take(&self.query_slots, self.holder(caller, ""))?;
         self.ask(caller, Operation::Channel(directory.to_owned()), slot)
             .await
     }
@@ -142,9 +148,11 @@ impl Operations {
         if let Ok(job) = self.jobs.get(&caller.user, &id) {
             return Ok(job.details());
         }
-        let slot = self.action_slots.take(&caller.user)?;
-        let action: Box<Action> = parse(body).await?;
-        self.authorizer.authorize(caller, &rights::of_action(&action))?;
+        let action: Box<Action> = self.parse(caller, body, ACTION_BYTES_MAX).await?;
+        let slot = take(
+            &self.action_slots,
+            self.authorize(caller, &rights::of_action(&action))?,
+        )?;
         long(scratch::sweep);
         let upload = match &*action {
             Action::InstallBundle(bundle) => Some(self.uploads.path(&caller.user, &bundle.upload)?),
@@ -160,23 +168,51 @@ impl Operations {
         }
         Ok(self.jobs.get(&caller.user, &id)?.details())
     }
+
+    /// The body names the permission that is needed. Until then, the request holds no slot, and only its tenant's memory.
+    async fn parse<T: DeserializeOwned>(
+        &self,
+        caller: &Caller,
+        body: Incoming,
+        bytes_max: usize,
+    ) -> Result<T, Failure> {
+        self.authorizer.require_reach(&caller.user, Reach::Reads)?;
+        if body
+            .size_hint()
+            .exact()
+            .is_none_or(|bytes| bytes > bytes_max as u64)
+        {
+            let message = "an operation needs a Content-Length, and takes at most 8 MiB of files: leave out data, or make a bundle";
+            return Err(Failure::TooLarge(message.to_owned()));
+        }
+        let mut meter = self.authorizer.meter(&caller.user, Reach::Writes);
+        let bytes = receive(body, bytes_max, REQUEST_TIMEOUT, Some(&mut meter))
+            .await?
+            .ok_or_else(|| Failure::BadRequest("the request has not arrived whole: try again".to_owned()))?;
+        long(|| serde_json::from_slice(&bytes)).map_err(|error| Failure::BadRequest(error.to_string()))
+    }
+
+    fn authorize(&self, caller: &Caller, right: &Attributes) -> Result<Holder, Failure> {
+        self.authorizer.authorize(caller, right)?;
+        Ok(self.holder(caller, &right.namespace))
+    }
+
+    fn holder(&self, caller: &Caller, namespace: &str) -> Holder {
+        Holder {
+            tenant: Tenant::of(&caller.user),
+            namespace: namespace.to_owned(),
+            is_administrator: is_administrator(&self.replica.view(), &caller.user),
+        }
+    }
 }
 
-async fn parse<T: DeserializeOwned>(body: Incoming) -> Result<T, Failure> {
-    if body
-        .size_hint()
-        .exact()
-        .is_none_or(|bytes| bytes > REQUEST_BYTES_MAX)
-    {
-        let message = "an operation needs a Content-Length, and takes at most 8 MiB of files: leave out data, or make a bundle";
-        return Err(Failure::TooLarge(message.to_owned()));
-    }
-    let Ok(Ok(collected)) = timeout(REQUEST_TIMEOUT, body.collect()).await else {
-        return Err(Failure::BadRequest(
-            "the request has not arrived whole: try again".to_owned(),
-        ));
-    };
-    serde_json::from_slice(&collected.to_bytes()).map_err(|error| Failure::BadRequest(error.to_string()))
+fn take(slots: &Slots, holder: Holder) -> Result<Slot, ApiError> {
+    slots.take(holder).ok_or_else(|| {
+        let message = format!(
+            "a server runs {COMMON_SLOTS} operations at a time, and {SHARE} of one user or namespace: wait for one, or cancel yours under Activity"
+        );
+        ApiError::new(StatusCode::TOO_MANY_REQUESTS, message)
+    })
 }
 
 fn parameter(request: &Parts, name: &str) -> String {

@@ -14,13 +14,22 @@ use hyper::body::{Body as _, Incoming};
 use skep_access::User;
 use skep_deploy_operation::OperationSpec;
 use skep_sys::Locked;
-use tokio::{fs::File, io::AsyncWriteExt, sync::Semaphore, time::timeout};
+use tokio::{fs::File, io::AsyncWriteExt, time::timeout};
 
-use super::scratch::{self, Scratch, unusable};
+use super::{
+    scratch::{self, Scratch, unusable},
+    slots::{COMMON_SLOTS, Holder, Slot, Slots},
+};
 use crate::{blocking::long, failure::Failure, stamp::uid};
 
 const BYTES_MAX: u64 = 8 << 30;
-const KEPT_MAX: usize = 4;
+
+/// The uploads of one tenant, and of one namespace, that arrive or are kept.
+const SHARE: usize = 2;
+
+/// The free space is checked again after this many bytes, since other uploads arrive at the same time.
+const CHECK_BYTES: usize = 16 << 20;
+
 const LIFETIME: Duration = Duration::from_hours(1);
 const TRANSFER_TIMEOUT: Duration = Duration::from_hours(2);
 const STALL_TIMEOUT: Duration = Duration::from_mins(1);
@@ -28,27 +37,32 @@ const STALL_TIMEOUT: Duration = Duration::from_mins(1);
 pub(super) struct Uploads {
     /// By user name.
     kept: Arc<Mutex<BTreeMap<String, Upload>>>,
-    /// One transfer at a time, so that its check of the free space holds.
-    transfer: Semaphore,
+    slots: Slots,
 }
 
 struct Upload {
     id: String,
     directory: Scratch,
+    _slot: Slot,
 }
 
 impl Default for Uploads {
     fn default() -> Self {
         Self {
             kept: Arc::default(),
-            transfer: Semaphore::new(1),
+            slots: Slots::new(2, SHARE),
         }
     }
 }
 
 impl Uploads {
     /// Replaces the user's upload, and returns the id of the new one.
-    pub(super) async fn receive(&self, user: &User, body: Incoming) -> Result<String, Failure> {
+    pub(super) async fn receive(
+        &self,
+        user: &User,
+        holder: Holder,
+        body: Incoming,
+    ) -> Result<String, Failure> {
         let bytes = body
             .size_hint()
             .exact()
@@ -58,16 +72,12 @@ impl Uploads {
                     "an upload needs a Content-Length of at most 8 GiB: use `skep bundle install`".to_owned(),
                 )
             })?;
-        let busy = || {
-            Failure::Unavailable(format!(
-                "a server receives one bundle at a time, and keeps {KEPT_MAX} for an hour: try again later"
-            ))
-        };
-        let _permit = self.transfer.try_acquire().map_err(|_| busy())?;
         self.kept.locked().remove(&user.name);
-        if self.kept.locked().len() >= KEPT_MAX {
-            return Err(busy());
-        }
+        let slot = self.slots.take(holder).ok_or_else(|| {
+            Failure::Unavailable(format!(
+                "a server keeps {COMMON_SLOTS} bundles for an hour, and {SHARE} of one namespace: try again later, or use `skep bundle install`"
+            ))
+        })?;
         long(scratch::sweep);
         let directory = Scratch::create()?;
         check_space(&directory.0, bytes)?;
@@ -75,7 +85,7 @@ impl Uploads {
         timeout(TRANSFER_TIMEOUT, store(body, &path))
             .await
             .map_err(|_| incomplete())??;
-        Ok(self.keep(user, directory))
+        Ok(self.keep(user, directory, slot))
     }
 
     pub(super) fn path(&self, user: &User, id: &str) -> Result<PathBuf, Failure> {
@@ -88,13 +98,14 @@ impl Uploads {
             })
     }
 
-    fn keep(&self, user: &User, directory: Scratch) -> String {
+    fn keep(&self, user: &User, directory: Scratch, slot: Slot) -> String {
         let id = uid();
         self.kept.locked().insert(
             user.name.clone(),
             Upload {
                 id: id.clone(),
                 directory,
+                _slot: slot,
             },
         );
         let kept = Arc::downgrade(&self.kept);
@@ -110,8 +121,8 @@ impl Uploads {
 }
 
 /// A node evicts pods when less than a tenth of its disk is free.
-fn check_space(directory: &Path, bytes: u64) -> Result<(), Failure> {
-    let disk = nix::sys::statvfs::statvfs(directory).map_err(unusable)?;
+fn check_space(path: &Path, bytes: u64) -> Result<(), Failure> {
+    let disk = nix::sys::statvfs::statvfs(path).map_err(unusable)?;
     let spare_blocks = disk.blocks_available().saturating_sub(disk.blocks() / 10);
     if u128::from(spare_blocks) * u128::from(disk.fragment_size()) < u128::from(bytes) {
         let message = "the bundle would leave less than 10 % of the server's disk free: make room, or use `skep bundle install`";
@@ -126,12 +137,18 @@ async fn store(mut body: Incoming, path: &Path) -> Result<(), Failure> {
     file.set_permissions(Permissions::from_mode(0o444))
         .await
         .map_err(unusable)?;
+    let mut unchecked_bytes = 0;
     while let Some(frame) = timeout(STALL_TIMEOUT, body.frame())
         .await
         .map_err(|_| incomplete())?
     {
         if let Ok(data) = frame.map_err(|_| incomplete())?.into_data() {
             file.write_all(&data).await.map_err(unusable)?;
+            unchecked_bytes += data.len();
+        }
+        if unchecked_bytes >= CHECK_BYTES {
+            unchecked_bytes = 0;
+            check_space(path, body.size_hint().lower())?;
         }
     }
     file.flush().await.map_err(unusable)
