@@ -8,6 +8,8 @@ mod columns;
 #[path = "../../crates/client/src/format/table.rs"]
 mod table;
 
+mod dashboard;
+
 use std::{collections::BTreeMap, sync::LazyLock};
 
 use prost::Message as _;
@@ -26,13 +28,14 @@ use skep_proto::CreateRequest;
 use skep_server_rest::{protobuf as kubernetes_protobuf, streams::spdy::Decoder};
 
 use columns::CustomColumns;
+pub use dashboard::{bundle, editor, id_token, operation};
 use table::Table;
 
 /// A target, and the name of its seeds' directory.
 pub type Target = (&'static str, fn(&[u8]));
 
 /// All of them.
-pub const TARGETS: [Target; 19] = [
+pub const TARGETS: [Target; 23] = [
     ("compose", compose),
     ("manifest", manifest),
     ("annotations", annotations),
@@ -52,6 +55,10 @@ pub const TARGETS: [Target; 19] = [
     ("peer_message", peer_message),
     ("protobuf", protobuf),
     ("spdy", spdy),
+    ("editor", editor),
+    ("operation", operation),
+    ("bundle", bundle),
+    ("id_token", id_token),
 ];
 
 /// A Compose file, then after NUL bytes its `.env` and `other.yaml`. A refusal has a reason, and the merged file that
