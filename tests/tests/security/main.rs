@@ -6,3 +6,4 @@ mod decoders;
 mod image_policy;
 mod providers;
 mod runtime;
+mod spending;
