@@ -50,7 +50,7 @@ const SERVER: &[&str] = &[
 /// The agent's modules by level, from the top.
 const AGENT: &[&str] = &[
     "run",
-    "reset session local shutdown upgrade",
+    "upgrade reset session local shutdown",
     "pods status eviction usage log_shipping alerts streams images network devices engine membership",
     "lock error",
 ];

@@ -1,15 +1,21 @@
 //! An agent's part in an upgrade of skep: orders come from the server of its session, reports go into the Node's status.
 
-use std::{convert::Infallible, io, sync::Arc, time::Duration};
+use std::{convert::Infallible, io, path::Path, sync::Arc, time::Duration};
 
+use futures::{FutureExt, future::BoxFuture};
 use skep_agent_node::{Connection, Link, NodeHealth, config::AgentConfig};
 use skep_api::{Object, Struct, convert};
 use skep_grpc::upgrades_client::UpgradesClient;
 use skep_image_registry::Source;
 use skep_proto::{FollowUpgradeRequest, UpgradeOrder};
-use skep_upgrade::{Daemon, Host};
+use skep_upgrade::{Daemon, Feature, Finding, Host, Prober};
 use tokio::sync::watch;
 use tonic::Status;
+
+use crate::{
+    network::ingress::Ingress,
+    session::{TunnelHandles, probe},
+};
 
 /// Delay after the stream of orders has ended within a session, as it does at once with an older server.
 const RETRY_AFTER: Duration = Duration::from_secs(300);
@@ -20,11 +26,15 @@ pub(crate) struct Handles {
     pub(crate) health: Arc<NodeHealth>,
     pub(crate) link: Arc<Link>,
     pub(crate) exchange: skep_image_transfer::Node,
+    pub(crate) ingress: Arc<Ingress>,
+    pub(crate) tunnel: Arc<TunnelHandles>,
 }
 
 /// Runs for ever. `node` is the Node as the agent reports it.
 pub(crate) async fn run(handles: Arc<Handles>, host: Host, node: watch::Receiver<Struct>) {
     let (orders, received) = watch::channel(UpgradeOrder::default());
+    let prober: Arc<dyn Prober> = handles.clone();
+    host.add_prober(&prober);
     let agent = Agent { handles, node };
     let mut reports = host.reports();
     let reporting = async {
@@ -38,6 +48,25 @@ pub(crate) async fn run(handles: Arc<Handles>, host: Host, node: watch::Receiver
         never = skep_upgrade::follow(&host, &agent, received), if !has_server => match never {},
         never = skep_upgrade::accompany(&host, &agent), if has_server => match never {},
         () = reporting => {}
+    }
+}
+
+impl Prober for Handles {
+    fn probe<'a>(&'a self, feature: Feature, _scratch: &'a Path) -> BoxFuture<'a, Finding> {
+        Box::pin(async move {
+            match feature {
+                Feature::Dns => probe::dns(&self.tunnel).await,
+                Feature::Exec => probe::exec(&self.tunnel).await,
+                Feature::Proxy => self.ingress.finding(),
+                Feature::Pulls | Feature::Backups | Feature::Operations => Finding::Unused,
+            }
+        })
+    }
+
+    fn evidence(&self) -> BoxFuture<'_, Vec<Feature>> {
+        probe::has_exec_worked(&self.tunnel)
+            .map(|has_worked| Vec::from_iter(has_worked.then_some(Feature::Exec)))
+            .boxed()
     }
 }
 

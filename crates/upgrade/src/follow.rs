@@ -5,18 +5,15 @@ use std::{convert::Infallible, io, time::Duration};
 use skep_api::UpgradeStep as Step;
 use skep_image_registry::Source;
 use skep_proto::{UpgradeOrder, upgrade_order::Action};
-use tokio::{
-    sync::watch,
-    time::{Instant, sleep},
-};
+use tokio::{sync::watch, time::sleep};
 
 use crate::{
     Host, MANUAL_INSTALL,
     fetch::{FetchError, fetch},
     record::{Record, Staged},
+    trial,
 };
 
-const PROBE_INTERVAL: Duration = Duration::from_millis(250);
 const RETRY_FIRST: Duration = Duration::from_secs(1);
 const RETRY_MAX: Duration = Duration::from_secs(30);
 
@@ -38,7 +35,7 @@ pub async fn follow(
     daemon: &impl Daemon,
     mut orders: watch::Receiver<UpgradeOrder>,
 ) -> Infallible {
-    pass_trial(host, daemon).await;
+    trial::pass(host, daemon).await;
     let mut delay = RETRY_FIRST;
     loop {
         let order = orders.borrow_and_update().clone();
@@ -60,32 +57,6 @@ pub async fn follow(
             () = sleep(delay), if outcome.is_err() => RETRY_MAX.min(2 * delay),
             else => return std::future::pending().await,
         };
-    }
-}
-
-/// For a daemon in the process of another one, which follows the orders: a trial has to find both ready.
-pub async fn accompany(host: &Host, daemon: &impl Daemon) -> Infallible {
-    while host.record().trial.is_some() {
-        host.set_companion_ready(daemon.is_ready().await);
-        sleep(PROBE_INTERVAL).await;
-    }
-    std::future::pending().await
-}
-
-/// The supervisor ends this process if it takes too long.
-async fn pass_trial(host: &Host, daemon: &impl Daemon) {
-    let mut ready_since = None;
-    while let Some(trial) = host.record().trial {
-        sleep(PROBE_INTERVAL).await;
-        ready_since = (daemon.is_ready().await && !host.awaits_companion())
-            .then(|| ready_since.unwrap_or_else(Instant::now));
-        if ready_since
-            .is_some_and(|since: Instant| since.elapsed().as_secs() >= trial.min_ready_seconds.into())
-            && let Err(error) = host.change(Record::pass_trial).await
-        {
-            tracing::warn!(%error, "cannot record that this program has passed its trial");
-            ready_since = None;
-        }
     }
 }
 
@@ -120,6 +91,8 @@ impl<D: Daemon> Task<'_, D> {
             host.publish(uid, Step::Staged, "");
             return Ok(());
         }
+        let saved = trial::save_baseline(host, uid).await;
+        saved.map_err(|error| self.unwritable(Step::Staged, &error))?;
         if let Err(error) = self.daemon.back_up().await {
             return self
                 .conclude(Step::Failed, &format!("cannot back up the state: {error}"))
@@ -202,13 +175,12 @@ impl<D: Daemon> Task<'_, D> {
     }
 
     async fn change(&self, step: Step, change: impl FnOnce(&mut Record)) -> Result<(), Retry> {
-        let directory = &self.host.programs().directory;
         let changed = self.host.change(change).await;
-        changed.map_err(|error| {
-            Retry(
-                step,
-                format!("retrying: cannot write to {}: {error}", directory.display()),
-            )
-        })
+        changed.map_err(|error| self.unwritable(step, &error))
+    }
+
+    fn unwritable(&self, step: Step, error: &io::Error) -> Retry {
+        let directory = self.host.programs().directory.display();
+        Retry(step, format!("retrying: cannot write to {directory}: {error}"))
     }
 }

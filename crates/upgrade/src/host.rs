@@ -1,18 +1,23 @@
 //! [`Host`]: a daemon's handle on its own process and programs.
 
 use std::{
+    convert::Infallible,
     io,
     sync::{
-        Arc, Mutex,
+        Arc, Mutex, Weak,
         atomic::{AtomicBool, Ordering},
     },
 };
 
 use skep_api::{MachineUpgrade, UpgradeStep};
 use skep_sys::Locked;
-use tokio::sync::{Notify, watch};
+use tokio::{
+    sync::{Notify, watch},
+    time::Instant,
+};
 
 use crate::{
+    Prober,
     handover::Handover,
     programs::{Programs, own_digest},
     record::Record,
@@ -33,6 +38,8 @@ struct Shared {
     restart: Notify,
     /// True while the process has a second daemon that is not ready.
     awaits_companion: AtomicBool,
+    probers: Mutex<Vec<Weak<dyn Prober>>>,
+    started: Instant,
 }
 
 impl Host {
@@ -46,6 +53,8 @@ impl Host {
             record: Mutex::new(record),
             restart: Notify::new(),
             awaits_companion: AtomicBool::new(false),
+            probers: Mutex::default(),
+            started: Instant::now(),
         };
         Self {
             shared: Arc::new(shared),
@@ -101,6 +110,22 @@ impl Host {
         self.shared.awaits_companion.load(Ordering::Relaxed)
     }
 
+    /// Has trials probe a daemon of this process, for as long as the caller holds the prober. To be called before the daemon is ready.
+    pub fn add_prober(&self, prober: &Arc<dyn Prober>) {
+        let mut probers = self.shared.probers.locked();
+        probers.retain(|known| known.strong_count() > 0);
+        probers.push(Arc::downgrade(prober));
+    }
+
+    pub(crate) fn probers(&self) -> Vec<Arc<dyn Prober>> {
+        let probers = self.shared.probers.locked();
+        probers.iter().filter_map(Weak::upgrade).collect()
+    }
+
+    pub(crate) fn started(&self) -> Instant {
+        self.shared.started
+    }
+
     /// True if the daemon would wait for a passphrase after a restart.
     pub fn needs_passphrase(&self) -> bool {
         (self.needs_passphrase)()
@@ -130,6 +155,16 @@ impl Host {
         }
         *self.shared.record.locked() = Some(record);
         Ok(())
+    }
+
+    /// Fails this program's trial, and restarts. The previous program reports the failure: until that runs, no other server may restart.
+    pub(crate) async fn go_back(&self, why: &str) -> io::Result<Infallible> {
+        let mut record = self.record();
+        record.fail_trial(why);
+        let programs = self.programs().clone();
+        tokio::task::spawn_blocking(move || programs.save(&record)).await??;
+        self.request_restart();
+        std::future::pending().await
     }
 
     /// Reports a step without recording it.

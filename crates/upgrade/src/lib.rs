@@ -3,6 +3,7 @@
 //! The cluster's side is pure: [`plan`] chooses the machines that restart next, and [`order`] derives each machine's instruction.
 //! On a machine, [`follow`] carries the orders out. The installed program is never replaced: new ones are kept in the data
 //! directory, and the installed one hands over to them in [`launch`], where it also supervises their trial.
+//! A program passes that once it has stayed ready, and each [`Feature`] that worked before works again.
 
 mod fetch;
 mod follow;
@@ -14,9 +15,11 @@ mod plan;
 mod programs;
 mod record;
 mod supervise;
+mod trial;
 
-pub use follow::{Daemon, accompany, follow};
+pub use follow::{Daemon, follow};
 pub use host::Host;
 pub use launch::launch;
 pub use machine::{MANUAL_INSTALL, Machine, Role, SERVER_NAME_ANNOTATION};
 pub use plan::{Cluster, order, plan, rollback_obstacle};
+pub use trial::{Feature, Finding, Prober, accompany};

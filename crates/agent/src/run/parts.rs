@@ -249,7 +249,7 @@ impl Parts {
         })
     }
 
-    fn tunnel(&self) -> Arc<session::TunnelHandles> {
+    pub(super) fn tunnel(&self) -> Arc<session::TunnelHandles> {
         handles!(self => session::TunnelHandles {
             config, machine, addresses, roster, runtime, storage, images, exchange, network;
             streams: self.streams(),

@@ -94,7 +94,10 @@ pub(super) async fn start(
     spawn(tasks, "manager", manager.run(assignments, updates, evictions));
     spawn(tasks, "engine watch", follow(engine_watch, publish, engine_state));
     if let Some(host) = config.host.clone() {
-        let handles = handles!(parts => upgrade::Handles { config, health, link, exchange });
+        let handles = handles!(parts => upgrade::Handles {
+            config, health, link, exchange, ingress;
+            tunnel: parts.tunnel(),
+        });
         spawn(tasks, "upgrade", upgrade::run(handles, host, hello.subscribe()));
     }
     spawn(

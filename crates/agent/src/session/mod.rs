@@ -11,6 +11,7 @@ mod image;
 mod logs;
 mod ping;
 mod port_forward;
+pub(crate) mod probe;
 mod process;
 mod reconnect;
 mod tunnel;

@@ -95,8 +95,8 @@ async fn echo(network: &PodNetwork, target: SocketAddr) -> io::Result<Duration> 
     Ok(exchange(socket, target, &Echoes::request(id), is_reply).await?.0)
 }
 
-/// Queries the pod's first name server for an address of the target's family (RFC 1035, RFC 3596).
-async fn resolve(
+/// Queries the pod's first name server for an address of the target's family (RFC 1035, RFC 3596). An answer without one is `NotFound`.
+pub(super) async fn resolve(
     handles: &TunnelHandles,
     pod: &Pod,
     network: &PodNetwork,
@@ -128,10 +128,10 @@ async fn resolve(
         [_, _, _, flags, _, _, high, low, ..] if flags.trailing_zeros() >= 4 && [high, low] != [0, 0] => {
             Ok(took)
         }
-        _ => Err(io::Error::other(format!(
-            "{} has no address for the name",
-            server.ip()
-        ))),
+        _ => Err(io::Error::new(
+            io::ErrorKind::NotFound,
+            format!("{} has no address for the name", server.ip()),
+        )),
     }
 }
 

@@ -71,6 +71,11 @@ impl PodNetwork {
         ))
     }
 
+    /// The pod's address; `None` unless the agent has given it a network of its own.
+    pub(super) fn own_address(&self) -> Option<IpAddr> {
+        self.address.filter(|_| self.namespace.is_some())
+    }
+
     /// Opens a socket that belongs to the pod's network.
     pub(super) fn within<T: Send>(&self, open: impl FnOnce() -> io::Result<T> + Send) -> io::Result<T> {
         match &self.namespace {

@@ -10,11 +10,17 @@ use std::{
     time::Duration,
 };
 
+use rustix::process::geteuid;
 use skep_pki::Stream;
+use skep_sys::child;
+use skep_upgrade::Finding;
 use tokio::{net::TcpListener, process::Command, sync::mpsc};
 
 /// Takes connections that the API serves with TLS.
 pub(crate) type Connections = mpsc::Sender<(Stream, SocketAddr)>;
+
+/// The user and group `nobody`.
+pub(crate) const NOBODY: u32 = 65534;
 
 /// The server's environment variables that the child process inherits.
 const VARIABLES: [&str; 10] = [
@@ -53,6 +59,19 @@ pub(crate) fn command(subcommand: &'static str, home: &Path) -> Command {
 /// The parent of the processes' directories. `/tmp` is often in memory, and bundles are large.
 pub(crate) fn scratch_root() -> PathBuf {
     env::var_os("TMPDIR").map_or_else(|| PathBuf::from("/var/tmp"), PathBuf::from)
+}
+
+/// The finding of a probe whose process has failed: the program is the cause if the machine lets another one do the same.
+pub(crate) async fn diagnose(why: String) -> Finding {
+    let mut command = Command::new("test");
+    command.arg("-w").arg(scratch_root());
+    if geteuid().is_root() {
+        command.uid(NOBODY).gid(NOBODY);
+    }
+    match child::run(&mut command, child::Options::default()).await {
+        Ok(output) if output.status.success() => Finding::Broken(why),
+        _ => Finding::Unavailable(why),
+    }
 }
 
 impl Loopback {

@@ -29,7 +29,7 @@ use http_body_util::Full;
 use hyper::body::Incoming;
 pub(crate) use links::Links;
 pub(crate) use manual::Manual;
-pub(crate) use operations::Operations;
+pub(crate) use operations::{Operations, probe as operation_probe};
 pub(crate) use service::DashboardService;
 pub(crate) use sign_in::Peer;
 use skep_server_rest::ApiError;

@@ -1,6 +1,7 @@
 //! Starts a server: checks its configuration, opens its listeners and its store, and runs its tasks.
 
 mod handles;
+mod probes;
 mod routes;
 mod server;
 

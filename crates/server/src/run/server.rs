@@ -208,6 +208,7 @@ impl Server<'_> {
         let wire = self.config.wire.clone();
         parts.spawn(part("clock", keep_time(membership.clone(), directory, wire)));
         if let Some(host) = self.config.host.clone() {
+            parts.spawn(part("probes", super::probes::offer(&self.handles, &host)));
             parts.spawn(part("upgrade", upgrade::run(self.handles.upgrader.clone(), host)));
         }
         let replica = replica.clone();

@@ -30,15 +30,6 @@ use futures::future::{BoxFuture, select_all};
 use skep_server_certificates::acme::dns01;
 use skep_server_secrets::LocalSources;
 
-pub(crate) use self::{
-    applications::Puller,
-    autoscaling::Autoscaling,
-    backups::Backups,
-    bootstrap::bootstrap,
-    controllers::Controllers,
-    journal::Journal,
-    runner::{Results, Runner},
-};
 use self::{
     applications::Pulls,
     autoscaling::{NodeAutoscaling, PodAutoscaling, Provisioning},
@@ -51,6 +42,15 @@ use self::{
     secrets::SecretSync,
     signer::Signer,
     wireguard::Wireguard,
+};
+pub(crate) use self::{
+    applications::{Puller, probe as pull_probe},
+    autoscaling::Autoscaling,
+    backups::{Backups, probe as backup_probe},
+    bootstrap::bootstrap,
+    controllers::Controllers,
+    journal::Journal,
+    runner::{Results, Runner},
 };
 use crate::{images::Images, membership::Membership, network::Network, streams::Streams};
 

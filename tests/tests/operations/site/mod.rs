@@ -13,6 +13,7 @@ mod restores;
 mod shutdown;
 mod stacks;
 mod traffic;
+mod trial;
 mod upgrade;
 
 use skep_tests::Site;

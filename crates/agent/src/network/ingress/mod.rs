@@ -17,6 +17,7 @@ use std::{
 use skep_agent_node::config::{AgentConfig, IngressConfig};
 use skep_api::{Kind, NodeIngress, Object, ObjectKey};
 use skep_sys::Locked;
+use skep_upgrade::Finding;
 use tokio::sync::Notify;
 
 use self::facts::Changes;
@@ -32,6 +33,10 @@ pub(crate) struct Ingress {
     changes: Mutex<Changes>,
     has_changed: Notify,
     status: Mutex<Option<NodeIngress>>,
+    /// Whether this agent's own proxy has applied an update, or how it has failed; `None` before either.
+    outcome: Mutex<Option<Result<(), String>>>,
+    /// True if the previous agent has left a proxy.
+    had_predecessor: bool,
 }
 
 impl Ingress {
@@ -46,6 +51,8 @@ impl Ingress {
             changes,
             has_changed: Notify::new(),
             status: Mutex::new(config.map(IngressConfig::status)),
+            outcome: Mutex::default(),
+            had_predecessor: config.is_some(),
         }
     }
 
@@ -78,6 +85,23 @@ impl Ingress {
     /// The field `status.ingress` of the node.
     pub(crate) fn status(&self) -> Option<NodeIngress> {
         self.status.locked().clone()
+    }
+
+    /// For the trial of an upgrade. A request would prove less: the proxy of the previous agent may answer it.
+    pub(crate) fn finding(&self) -> Finding {
+        let outcome = self.outcome.locked().clone();
+        match (outcome, self.status()) {
+            (Some(Err(why)), _) if self.had_predecessor => Finding::Broken(why),
+            (Some(Err(why)), _) => Finding::Unavailable(why),
+            (_, None) => Finding::Unused,
+            (None, Some(_)) => Finding::Pending,
+            (Some(Ok(())), Some(status)) if status.message.is_empty() => Finding::Works,
+            (Some(Ok(())), Some(status)) => Finding::Unavailable(status.message),
+        }
+    }
+
+    fn set_outcome(&self, outcome: Option<Result<(), String>>) {
+        *self.outcome.locked() = outcome;
     }
 
     /// Returns true if the status has changed.

@@ -143,7 +143,10 @@ impl Supervisor {
                 self.handles.events.node(true, "IngressPortTaken", message);
                 self.publish(Some(self.status.node()));
             }
-            ProxyEvent::Report(Report::Applied(revision)) => self.applied = revision,
+            ProxyEvent::Report(Report::Applied(revision)) => {
+                self.applied = revision;
+                self.handles.ingress.set_outcome(Some(Ok(())));
+            }
             ProxyEvent::Report(Report::Notice(notice)) => self.handles.outbox.event(event(notice)),
             ProxyEvent::Report(Report::Traffic(traffic)) => self.handles.outbox.ingress_traffic(traffic),
             // They go to a file of their own.
@@ -165,6 +168,7 @@ impl Supervisor {
         self.pause = Some(Instant::now() + wait);
         self.handles.ingress.resync();
         tracing::warn!("the proxy for Ingresses {how}; trying again in {wait:?}");
+        self.handles.ingress.set_outcome(Some(Err(format!("it {how}"))));
         if self.failures > 1 {
             self.status = ProxyStatus::default();
             self.publish(Some(NodeIngress {
@@ -182,6 +186,7 @@ impl Supervisor {
         self.status = ProxyStatus::default();
         // With it, the proxy of an agent before this one ends as well.
         drop(std::fs::remove_file(socket(&self.handles.config.data_dir)));
+        self.handles.ingress.set_outcome(None);
         self.publish(None);
     }
 

@@ -51,6 +51,10 @@ struct State {
     is_needed: bool,
     /// Lines for the running process.
     orders: Option<mpsc::UnboundedSender<Vec<u8>>>,
+    /// True once the running process has answered a call.
+    has_answered: bool,
+    /// How the last process has failed.
+    failure: Option<String>,
     /// The node's address in the pod CIDR.
     gateway: Option<IpAddr>,
     /// By the pod's uid, which is empty for the node's own network.
@@ -222,6 +226,27 @@ impl Netd {
         state.pods.remove(uid);
         state.flows.remove(uid);
         state.send(&NetdCommand::Leave(uid.to_owned()));
+    }
+
+    /// Checks that this agent's netd serves. The answer to a query does not prove that: it may come from that of the previous agent.
+    ///
+    /// # Errors
+    /// Why it does not, in words.
+    pub(crate) fn check_serves(&self) -> Result<(), String> {
+        let state = self.state.locked();
+        if state.has_answered {
+            return Ok(());
+        }
+        let how = state.failure.as_deref().unwrap_or("does not answer");
+        Err(format!("skep netd {how}"))
+    }
+
+    /// Records how the process has failed.
+    fn lose(&self, how: &str) {
+        let mut state = self.state.locked();
+        state.orders = None;
+        state.has_answered = false;
+        state.failure = Some(how.to_owned());
     }
 
     /// The traffic that a pod's proxy had counted at its last report.

@@ -72,7 +72,7 @@ pub(crate) async fn supervise(handles: Arc<Handles>, tls: Tls) {
             Ok(Some(running)) => supervisor.follow(running).await,
             Err(error) => format!("cannot be started: {error}"),
         };
-        netd.state.locked().orders = None;
+        netd.lose(&how);
         handles.addresses.set_announced(Vec::new());
         if started.elapsed() >= STABLE_AFTER {
             backoff.reset();
@@ -165,6 +165,7 @@ impl Supervisor<'_> {
     fn handle(&mut self, report: Report) {
         match report {
             Report::Done(number, result) => {
+                self.netd.state.locked().has_answered = true;
                 match (self.netd.state.locked().waiting.remove(&number), result) {
                     (Some((_, caller)), result) => drop(caller.send(result)),
                     (None, Err(error)) => tracing::warn!(error, "skep netd cannot serve a pod"),

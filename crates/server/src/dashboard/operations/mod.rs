@@ -10,6 +10,7 @@
 //! | `GET` | lists the user's actions |
 
 mod jobs;
+pub(crate) mod probe;
 mod process;
 mod rights;
 mod scratch;

@@ -6,6 +6,7 @@
 
 mod executor;
 mod polls;
+pub(crate) mod probe;
 mod process;
 mod slots;
 mod snapshot_copy;

@@ -11,12 +11,9 @@ use skep_sys::child::{self, Capture, Input};
 use super::Puller;
 use crate::{
     authorize,
-    client_process::{self, Loopback},
+    client_process::{self, Loopback, NOBODY},
     replica::Replica,
 };
-
-/// The user and group `nobody`.
-pub(super) const NOBODY: u32 = 65534;
 
 /// For a download over a thin link; the next run resumes it.
 const FETCH_TIMEOUT: Duration = Duration::from_hours(1);
@@ -67,9 +64,18 @@ pub(super) async fn work(
 /// Runs the process to its end. Only that for a directory, which an administrator has named, keeps the user of a server that is root.
 /// Returns its outcome and its warnings.
 pub(super) async fn run(spec: &PullSpec, limit: Duration) -> Result<(Outcome, Option<String>), String> {
+    run_as(spec.source.folder.is_empty().then_some(NOBODY), spec, limit).await
+}
+
+/// As [`run`], with this user and group if the server is root.
+pub(super) async fn run_as(
+    user: Option<u32>,
+    spec: &PullSpec,
+    limit: Duration,
+) -> Result<(Outcome, Option<String>), String> {
     let mut command = client_process::command("pull", &spec.directory.join("home"));
-    if geteuid().is_root() && spec.source.folder.is_empty() {
-        command.uid(NOBODY).gid(NOBODY);
+    if let Some(user) = user.filter(|_| geteuid().is_root()) {
+        command.uid(user).gid(user);
     }
     let line = serde_json::to_string(spec).map_err(|error| error.to_string())? + "\n";
     let options = child::Options {

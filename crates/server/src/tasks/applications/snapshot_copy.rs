@@ -15,7 +15,7 @@ use skep_image_registry::{
 };
 use skep_sys::file::{Draft, Durability, Mode};
 
-use super::process::NOBODY;
+use crate::client_process::NOBODY;
 
 /// The directory; dropping this deletes it.
 pub(super) struct SnapshotCopy(pub PathBuf);

@@ -4,6 +4,7 @@ mod data;
 mod due;
 mod hooks;
 mod plan;
+pub(crate) mod probe;
 mod repository;
 mod run;
 mod transfer;
