@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde_json::Value;
 use skep_api::{Object, SEALING_KEYS_NAME, SEALING_KEYS_TYPE, Secret};
 
-use crate::{Constraint, Credential, User, audit::Trail};
+use crate::{Constraint, Credential, User, audit::Trail, controllers};
 
 /// The author of one request. Clones are cheap.
 #[derive(Clone, Debug)]
@@ -20,6 +20,8 @@ pub struct Caller {
     pub credential: Arc<Credential>,
     /// Collects the request's audit events; `None` without an audit log.
     pub trail: Option<Arc<Trail>>,
+    /// True for a controller of this server; false for a client with the same name.
+    pub is_controller: bool,
 }
 
 impl Caller {
@@ -31,12 +33,16 @@ impl Caller {
             constraint: None,
             credential: Arc::default(),
             trail: None,
+            is_controller: false,
         }
     }
 
-    /// A part of the server, such as `controller-manager`; it may do everything.
-    pub fn system(component: &str) -> Self {
-        Self::new(User::master(format!("system:{component}")))
+    /// The controller that creates the pods of a workload of this kind, under the service account that it has in Kubernetes.
+    pub fn controller_of(workload: &str) -> Self {
+        Self {
+            is_controller: true,
+            ..Self::new(controllers::creator_of_pods(workload))
+        }
     }
 
     /// The user that has presented the credential.

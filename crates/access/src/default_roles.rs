@@ -5,6 +5,7 @@ use skep_state::{Change, State};
 
 use crate::{
     bootstrap_role::{AUTOUPDATE, READ, role},
+    controllers,
     rule::{self, on_paths, on_resources},
     standard_roles,
 };
@@ -116,6 +117,7 @@ pub fn default_role_changes(state: &State) -> Vec<Change> {
     let mut others = Vec::new();
     if state.format() >= standard_roles::SINCE {
         roles.extend(standard_roles::cluster_roles());
+        roles.extend(controllers::roles());
         others = standard_roles::missing_others(state);
     }
     roles

@@ -10,6 +10,7 @@ pub mod audit;
 mod bootstrap_role;
 mod caller;
 mod constrained_impersonation;
+mod controllers;
 mod credential;
 mod default_roles;
 mod impersonation;

@@ -7,6 +7,7 @@ use skep_state::{Change, State};
 
 use crate::{
     bootstrap_role::{READ, metadata, role},
+    controllers,
     rbac::{OF_ANYBODY, OF_AUTHENTICATED},
     rule::{on_paths, on_resources},
 };
@@ -101,7 +102,11 @@ pub(crate) fn missing_others(state: &State) -> Vec<Change> {
             on_resources(READ, "", "configmaps"),
         )],
     };
-    let objects = BINDINGS.into_iter().map(binding).chain([reader.into()]);
+    let objects = BINDINGS
+        .into_iter()
+        .map(binding)
+        .chain(controllers::bindings().map(Object::from))
+        .chain([reader.into()]);
     objects
         .filter(|object| state.object(object.kind(), &object.key()).is_none())
         .map(Change::create)

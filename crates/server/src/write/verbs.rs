@@ -88,8 +88,17 @@ pub(crate) async fn patch(writer: &Arc<Writer>, caller: &Caller, request: Patch)
 }
 
 /// A controller's new pod after the admission that a client's would get. Nothing is written.
-pub(crate) async fn admit_pod(writer: &Arc<Writer>, caller: &Caller, pod: &Pod) -> Result<Pod, Failure> {
-    let editor = Editor::new(writer, caller, WriteOptions::default())?;
+pub(crate) async fn admit_pod(
+    writer: &Arc<Writer>,
+    caller: &Caller,
+    pod: &Pod,
+    dry_run: bool,
+) -> Result<Pod, Failure> {
+    let options = WriteOptions {
+        dry_run,
+        ..WriteOptions::default()
+    };
+    let editor = Editor::new(writer, caller, options)?;
     let target = Target::new(Kind::Pod, pod.key());
     let edit = Edit::Create(pod.clone().into_object().to_value());
     let admitted = match editor

@@ -25,7 +25,8 @@ const PODS_AT_ONCE: usize = 4;
 /// The reviews of one term; dropping it cancels them.
 pub(crate) struct PodAdmission {
     writer: Arc<Writer>,
-    caller: Caller,
+    /// Only for selecting webhooks and policies, which does not depend on the user.
+    any_controller: Caller,
     reviews: PodReviews,
     tasks: JoinSet<(Work, Vec<ReviewedPod>)>,
     finished: Vec<(Work, Vec<ReviewedPod>)>,
@@ -36,7 +37,7 @@ impl PodAdmission {
     pub(crate) fn new(writer: Arc<Writer>) -> Self {
         Self {
             writer,
-            caller: Caller::system("controller-manager"),
+            any_controller: Caller::controller_of(Kind::ReplicaSet.as_str()),
             reviews: PodReviews::default(),
             tasks: JoinSet::new(),
             finished: Vec::new(),
@@ -48,7 +49,7 @@ impl PodAdmission {
     pub(crate) fn decide(&mut self, manager: &mut Manager, moment: &Moment<'_>) -> Draft {
         self.collect(manager, moment.at);
         let any = ObjectKey::cluster("");
-        let request = Request::new(OperationType::Create, Kind::Pod, &any, &self.caller.user);
+        let request = Request::new(OperationType::Create, Kind::Pod, &any, &self.any_controller.user);
         let hooks = webhooks::hooks(moment.state, &request);
         let policies = policies::selections(moment.state, &request);
         let is_bound = |pod: &Pod| {
@@ -77,12 +78,11 @@ impl PodAdmission {
                     pods.truncate(1);
                 }
                 let writer = self.writer.clone();
-                let caller = self.caller.clone();
                 let permits = self.permits.clone();
                 let work = work.clone();
                 self.tasks.spawn(async move {
                     let _permit = permits.acquire().await;
-                    (work, review(&writer, &caller, &pods).await)
+                    (work, review(&writer, &pods).await)
                 });
             }
         })
@@ -106,12 +106,14 @@ impl PodAdmission {
 }
 
 /// Gives up after a group of which no pod was admitted: the rest would wait for the same timeout.
-async fn review(writer: &Arc<Writer>, caller: &Caller, pods: &[Pod]) -> Vec<ReviewedPod> {
+async fn review(writer: &Arc<Writer>, pods: &[Pod]) -> Vec<ReviewedPod> {
+    let owner = pods.first().and_then(|pod| pod.metadata.controller());
+    let caller = &Caller::controller_of(owner.map_or("", |owner| owner.kind.as_str()));
     let mut reviewed = Vec::new();
     for group in pods.chunks(PODS_AT_ONCE) {
         let calls: Vec<_> = group
             .iter()
-            .map(|pod| write::admit_pod(writer, caller, pod))
+            .map(|pod| write::admit_pod(writer, caller, pod, false))
             .collect();
         let verdicts = join_all(calls).await;
         let is_futile = verdicts.iter().all(Result::is_err);
