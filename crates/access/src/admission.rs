@@ -3,10 +3,12 @@
 use skep_api::{Application, ClusterRole, Kind, Object, ObjectKey, Pod, PolicyRule, RoleRef};
 use skep_state::State;
 
-use crate::{Attributes, Caller, User, allows, application, rbac, rule, secret_sources, signing_request};
+use crate::{
+    Attributes, Caller, User, allows, application, authorship, rbac, rule, secret_sources, signing_request,
+};
 
 /// The most single permissions of a role that are compared with those of its author.
-const PERMISSIONS_MAX: usize = 20_000;
+pub(crate) const PERMISSIONS_MAX: usize = 20_000;
 
 /// The most missing permissions in a refusal.
 const NAMED_MAX: usize = 5;
@@ -26,6 +28,7 @@ pub fn admit(
         return Err("the cluster's own keys are reserved for the group system:masters".to_owned());
     }
     let user = &*caller.user;
+    authorship::stamp(state, user, live, new);
     match (live, new) {
         (Some(Object::Pod(live)), Object::Pod(new)) => {
             keep_account(live, new);

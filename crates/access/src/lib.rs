@@ -7,6 +7,8 @@ mod admission;
 mod application;
 mod attributes;
 pub mod audit;
+mod authority;
+mod authorship;
 mod bootstrap_role;
 mod caller;
 mod constrained_impersonation;
@@ -31,6 +33,8 @@ mod user;
 
 pub use admission::admit;
 pub use attributes::Attributes;
+pub use authority::{Record, limiting_authors};
+pub use authorship::{AUTHOR, author_of, is_release_secret};
 pub use caller::{Caller, is_cluster_key};
 pub use constrained_impersonation::Constraint;
 pub use credential::{Credential, Source};

@@ -6,6 +6,7 @@
 pub mod api_address;
 pub mod app;
 pub mod apply;
+pub mod authority;
 pub mod bundle;
 mod cascade;
 pub mod chart;

@@ -3,6 +3,7 @@
 
 mod admission;
 mod audit;
+mod authors;
 mod impersonation;
 mod node;
 mod rbac;

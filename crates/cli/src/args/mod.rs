@@ -1,5 +1,6 @@
 //! Resource arguments in kubectl's syntax: `TYPE NAME...`, `TYPE/NAME...`, `TYPE1,TYPE2`, `all`, by file, by selector.
 
+pub(crate) mod consent;
 pub(crate) mod notation;
 pub(crate) mod taint;
 pub(crate) mod wait;

@@ -13,6 +13,7 @@ use super::{
     stopped::{is_stopped, needed_child},
 };
 use crate::{
+    authority::RecordRef,
     marks::{self, HELM_POLICY, HELM_RELEASE},
     release::InstallOptions,
 };
@@ -174,6 +175,8 @@ impl<'a> Record<'a> {
         let mut record = Record::find(self.ctx, &child.metadata.namespace, &origin, (&[], &[]), true).await?;
         record.ancestors = [&self.ancestors[..], &[self.app.key()]].concat();
         record.is_removed_by_hand = self.is_removed_by_hand;
+        record.causes = [&self.causes[..], &[RecordRef::of_application(&self.app)]].concat();
+        record.consent = self.consent;
         Ok(record)
     }
 

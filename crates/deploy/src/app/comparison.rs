@@ -1,16 +1,19 @@
 //! Compares the objects of an application with one of its releases, and undoes the differences.
 
 use skep_api::{Application, ApplicationRelease, ReleaseMethod, ReleasePhase};
-use skep_client::{Context, ResourceId};
+use skep_client::{Context, ResourceId, documents::Document};
 
 use super::{
-    Origin, Record,
+    Content, Origin, Record,
     corrections::Corrections,
     drift::{Drift, drifted},
     store,
-    verbs::{apply, documents, release_of},
+    verbs::{Stored, apply, documents, release_of},
 };
-use crate::release::{InstallOptions, Session};
+use crate::{
+    authority::{Action, Audit, Intent},
+    release::{InstallOptions, Session},
+};
 
 /// The objects that differ from a release, by default the last; and a line for each that the release would delete.
 ///
@@ -21,7 +24,9 @@ pub async fn differences(
     app: &Application,
     number: Option<i32>,
 ) -> anyhow::Result<(Vec<(ResourceId, Drift)>, String)> {
-    let (documents, deletions) = documents(ctx, app, number).await?;
+    let Stored {
+        documents, deletions, ..
+    } = documents(ctx, app, number).await?;
     let drifted = drifted(ctx, documents.clone()).await?.into_iter();
     let mut found = Vec::from_iter(drifted.map(|(document, drift)| (document.id, drift)));
     if let Some(corrections) = corrections(ctx, app, release_of(app, number)?).await? {
@@ -44,7 +49,25 @@ pub async fn sync(ctx: &Context, app: &Application, options: &InstallOptions) ->
         return Ok(());
     };
     let suffix = if options.dry_run { " (dry run)" } else { "" };
-    for document in documents(ctx, app, None).await?.0 {
+    let Stored {
+        documents,
+        mut records,
+        ..
+    } = documents(ctx, app, None).await?;
+    records.extend(corrections.records.iter().cloned());
+    let mut audit = Audit::new(ctx, options.consent());
+    let mut due = Vec::new();
+    for document in documents {
+        if audit.is_waived() || corrections.is_needed(&document).await? {
+            due.push(document);
+        }
+    }
+    let intent = |one: &Document| Intent::new(Action::Apply, one.value.clone(), &one.id.namespace);
+    audit
+        .check(&records, &Vec::from_iter(due.iter().map(intent)))
+        .await?;
+    audit.conclude(options.dry_run)?;
+    for document in due {
         if corrections.patch(&document, options.dry_run).await?.is_some() {
             Session { ctx, options }.print_line(&format!("{} restored{suffix}", document.id))?;
         }
@@ -63,10 +86,14 @@ async fn corrections<'a>(
         return Ok(None);
     }
     let origin = Origin::next_of(app, release.method, String::new());
+    let content = match release.method {
+        ReleaseMethod::Manifests => store::read(ctx, app, release).await?,
+        ReleaseMethod::Helm | ReleaseMethod::Stack => Content::default(),
+    };
     Ok(Some(Corrections {
         record: Record::find(ctx, &app.metadata.namespace, &origin, (&[], &[]), true).await?,
         release,
-        forbids_additions: release.method == ReleaseMethod::Manifests
-            && store::read(ctx, app, release).await?.forbids_additions,
+        forbids_additions: content.forbids_additions,
+        records: content.records,
     }))
 }

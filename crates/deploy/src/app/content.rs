@@ -17,6 +17,7 @@ use skep_deploy_render::{object_name, refuse_bare_ciphertext, refuse_bare_cipher
 use skep_image_registry::{Reference, digest_of};
 
 use super::project::StoredProject;
+use crate::authority::RecordRef;
 
 /// The content that is needed to apply a release again. Its JSON is stored in the cluster, so later programs have to read it.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -42,6 +43,12 @@ pub struct Content {
     /// True if fields that people add to the objects are drift. Releases of skep 0.19 lack it, so that an upgrade changes no object.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub forbids_additions: bool,
+    /// The records that it was read from; none for content that the user has brought.
+    #[serde(skip)]
+    pub(crate) records: Vec<RecordRef>,
+    /// True if it has parts by somebody who may do less than the user. It is then stored without an author.
+    #[serde(skip)]
+    pub(crate) is_foreign: bool,
 }
 
 impl Content {

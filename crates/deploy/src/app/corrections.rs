@@ -16,7 +16,7 @@ use super::{
     drift::{Drift, NOT_REAPPLIED, comparable},
     entry,
 };
-use crate::{marks, release::is_transient, sync_order};
+use crate::{authority::RecordRef, marks, release::is_transient, sync_order};
 
 /// Not that of `skep patch`, whose fields count as additions.
 const FIELD_MANAGER: &str = "skep-self-heal";
@@ -26,13 +26,14 @@ pub(super) struct Corrections<'a> {
     pub release: &'a ApplicationRelease,
     /// See [`super::Content::forbids_additions`].
     pub forbids_additions: bool,
+    /// The records that say so.
+    pub records: Vec<RecordRef>,
 }
 
 impl Corrections<'_> {
     /// Patches one object, and returns the change. A change that the server refuses is no drift: nothing could undo it.
     pub(super) async fn patch(&self, document: &Document, dry_run: bool) -> anyhow::Result<Option<Drift>> {
-        let is_concerned = self.forbids_additions || NOT_REAPPLIED.contains(&document.id.kind);
-        if !is_concerned || sync_order::is_applied_once(&document.value) {
+        if !self.concerns(document) {
             return Ok(None);
         }
         match self.try_patch(document, dry_run).await {
@@ -47,6 +48,23 @@ impl Corrections<'_> {
             }
             result => Ok(result.unwrap_or_default()),
         }
+    }
+
+    /// True if [`Self::patch`] would send a patch.
+    pub(super) async fn is_needed(&self, document: &Document) -> anyhow::Result<bool> {
+        if !self.concerns(document) {
+            return Ok(false);
+        }
+        match self.try_patch(document, true).await {
+            Err(error) if is_transient(&error) => Err(error),
+            Err(error) => Ok(!errors::is_not_found(&error)),
+            Ok(drift) => Ok(drift.is_some()),
+        }
+    }
+
+    fn concerns(&self, document: &Document) -> bool {
+        (self.forbids_additions || NOT_REAPPLIED.contains(&document.id.kind))
+            && !sync_order::is_applied_once(&document.value)
     }
 
     async fn try_patch(&self, document: &Document, dry_run: bool) -> anyhow::Result<Option<Drift>> {

@@ -112,7 +112,8 @@ impl<'a> Draft<'a> {
     /// If the texts are invalid, or the release fails.
     pub async fn install(mut self, ctx: &Context, options: &InstallOptions) -> anyhow::Result<()> {
         let namespace = &self.app.metadata.namespace;
-        let origin = Origin::next_of(self.app, self.method, format!("{}{EDITED}", self.app.spec.origin));
+        let origin = Origin::next_of(self.app, self.method, format!("{}{EDITED}", self.app.spec.origin))
+            .with_records_of(&self.content);
         if let Some(project) = self.content.project.take() {
             return stack::deploy_stored(
                 ctx,

@@ -1,12 +1,13 @@
 //! How a live object differs from the document of its release.
 
-use serde_json::{Value, json};
+use serde_json::Value;
 use skep_api::{Kind, Secret, convert::struct_from_value};
 use skep_client::{Context, discovery, documents::Document, reads, writes::write_options};
 use skep_proto::{ApplyRequest, Validation, WriteOptions, WriteResult};
 
 use crate::{
     apply::{apply_strictly, send},
+    authority::{self, Action, Consent, Intent, RecordRef, with_ownership},
     marks, recreate, sync_order,
 };
 
@@ -104,17 +105,20 @@ pub fn drop_bookkeeping(object: &mut Value) {
 pub(crate) async fn heal_chart(
     ctx: &Context,
     chart: &str,
-    documents: Vec<Document>,
+    (documents, records): (Vec<Document>, Vec<RecordRef>),
+    consent: Consent,
 ) -> anyhow::Result<String> {
     let (namespace, release) = chart.split_once('/').unwrap_or_default();
     let mut lines = String::new();
-    let ownership = json!({ "metadata": {
-        "labels": { "app.kubernetes.io/managed-by": "Helm" },
-        "annotations": { "meta.helm.sh/release-name": release, "meta.helm.sh/release-namespace": namespace },
-    }});
-    for (document, _) in &drifted(ctx, documents).await? {
+    let drifted = drifted(ctx, documents).await?;
+    let owned = |document: &Document| with_ownership(&document.value, namespace, release);
+    let intents = drifted
+        .iter()
+        .map(|(document, _)| Intent::new(Action::Apply, owned(document), namespace));
+    authority::check(ctx, consent, &records, &Vec::from_iter(intents)).await?;
+    for (document, _) in &drifted {
         let request = ApplyRequest {
-            object: struct_from_value(skep_api::merge::merge_patch(&document.value, &ownership)),
+            object: struct_from_value(owned(document)),
             options: Some(WriteOptions {
                 field_manager: "helm".to_owned(),
                 ..write_options(Validation::Warn, false)

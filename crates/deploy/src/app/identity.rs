@@ -7,7 +7,8 @@ use anyhow::bail;
 use serde_json::Value;
 use skep_api::{Application, ApplicationRelease, ReleaseMethod, names, stack::object_name};
 
-use super::project::StoredProject;
+use super::{Content, project::StoredProject};
+use crate::authority::RecordRef;
 
 /// Leaves room for a number within the 63 characters of a name.
 const STEM_CHARS_MAX: usize = 56;
@@ -26,6 +27,8 @@ pub struct Origin {
     stem: String,
     /// The files of a stack, for the release to keep.
     pub(crate) project: Option<Box<StoredProject>>,
+    /// The records that the objects or files of a stack were read from.
+    pub(crate) records: Vec<RecordRef>,
 }
 
 /// The parts of a release that distinguish applications.
@@ -85,11 +88,20 @@ impl Origin {
         }
     }
 
+    /// The same, for a stack that is made from this stored content.
+    pub(crate) fn with_records_of(self, content: &Content) -> Self {
+        Self {
+            records: content.records.clone(),
+            ..self
+        }
+    }
+
     fn new(series: String, method: ReleaseMethod, stem: &str) -> Self {
         let stem: String = object_name(stem).chars().take(STEM_CHARS_MAX).collect();
         Self {
             app: None,
             project: None,
+            records: Vec::new(),
             source: series.clone(),
             series,
             method,

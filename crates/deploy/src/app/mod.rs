@@ -46,9 +46,9 @@ pub use self::{
 pub(crate) use self::{
     drift::heal_chart,
     project::{Outline, StoredFile},
-    prune::{Preview, Pruned, preview_pruning, prune, prune_conflicting, stop_predecessors},
+    prune::{Preview, Pruned, audit_pruning, preview_pruning, prune, prune_conflicting, stop_predecessors},
     record::{Record, entry, forget, visible},
-    revisions::{absorb, entries, is_absorbed},
+    revisions::{absorb, entries, entries_of_revision, is_absorbed},
     stopped::is_stopped,
     verbs::{recover, stack_content},
 };

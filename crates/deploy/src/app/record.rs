@@ -20,7 +20,11 @@ use super::{
     identity::ReleaseIdentity,
     store::{self, Packed},
 };
-use crate::{redact::Redactor, release::is_transient};
+use crate::{
+    authority::{Consent, RecordRef, Verdict},
+    redact::Redactor,
+    release::is_transient,
+};
 
 /// Every method is idempotent. Where the cluster or the user's rights allow no record, the installation goes on without one:
 /// the methods then do nothing.
@@ -35,6 +39,10 @@ pub(crate) struct Record<'a> {
     pub(super) ancestors: Vec<ObjectKey>,
     /// True if a person removes it or an ancestor: the command's flags then count, and not the settings of its children.
     pub(super) is_removed_by_hand: bool,
+    /// The records that call for its pruning: those of its release, and the lists of its ancestors.
+    pub(crate) causes: Vec<RecordRef>,
+    /// For deletions beyond the rights of their authors.
+    pub(crate) consent: Consent,
     /// That of the release that has begun.
     number: i32,
     /// Hides its values of the site in the cause of its failure, which more users may read.
@@ -65,6 +73,8 @@ impl<'a> Record<'a> {
             others: Vec::new(),
             ancestors: Vec::new(),
             is_removed_by_hand: false,
+            causes: Vec::new(),
+            consent: Consent::default(),
             number: 0,
             redactor: Redactor::default(),
             is_kept: true,
@@ -182,17 +192,25 @@ impl<'a> Record<'a> {
         .await?;
         self.number = release.number;
         if is_new || self.lacks_content(content, &packed).await? {
-            packed.write(self.ctx, &self.app, self.number).await?;
+            packed
+                .write(self.ctx, &self.app, self.number, content.is_foreign)
+                .await?;
         }
         Ok(())
     }
 
-    /// Installing the deployed release again repairs its stored content, and brings a stack's files up to date.
+    /// Installing the deployed release again repairs its stored content, replaces somebody else's, and brings a stack's files up to date.
     async fn lacks_content(&mut self, content: &Content, packed: &Packed) -> anyhow::Result<bool> {
         let files = |content: &Content| content.project.as_ref().map(StoredProject::without_outlines);
         let release = self.app.spec.releases.last().context("the release is gone")?;
         match store::read(self.ctx, &self.app, release).await {
-            Ok(stored) if content.project.is_none() || files(&stored) == files(content) => return Ok(false),
+            Ok(mut stored) if content.project.is_none() || files(&stored) == files(content) => {
+                stored.records.retain(|record| !record.is_pointer());
+                let is_own = content.records.is_empty() && !content.is_foreign;
+                if !is_own || Verdict::of(self.ctx, &stored.records, &[]).await?.is_trusted() {
+                    return Ok(false);
+                }
+            }
             Err(error) if is_transient(&error) => return Err(error),
             _ => {}
         }

@@ -8,14 +8,24 @@ use skep_client::{
     writes::{delete_if_present, deletion},
 };
 
-use super::{Origin, Pruning, Record, account_name, binding_name, entry, preview_pruning, prune, pulled};
-use crate::stack::{self, RemoveOptions};
+use super::{
+    Origin, Pruning, Record, account_name, audit_pruning, binding_name, entry, preview_pruning, prune, pulled,
+};
+use crate::{
+    authority::{Audit, Consent},
+    stack::{self, RemoveOptions},
+};
 
 /// Deletes the application's objects as if a release had dropped them all, and then its record.
 ///
 /// # Errors
-/// If the server or Helm refuses.
-pub async fn remove(ctx: &Context, app: &Application, pruning: Pruning) -> anyhow::Result<()> {
+/// If the server or Helm refuses, or the removal needs a consent that it does not get.
+pub async fn remove(
+    ctx: &Context,
+    app: &Application,
+    pruning: Pruning,
+    consent: Consent,
+) -> anyhow::Result<()> {
     let meta = &app.metadata;
     let method = app
         .spec
@@ -23,7 +33,8 @@ pub async fn remove(ctx: &Context, app: &Application, pruning: Pruning) -> anyho
         .last()
         .map(|release| release.method)
         .unwrap_or_default();
-    removable(ctx, app, pruning).await?;
+    let record = removable(ctx, app, pruning).await?;
+    audit(&record, pruning, consent).await?.conclude(false)?;
     pulled::withdraw(ctx, app).await?;
     delete_account(ctx, app).await?;
     if method == ReleaseMethod::Stack {
@@ -36,6 +47,7 @@ pub async fn remove(ctx: &Context, app: &Application, pruning: Pruning) -> anyho
     let origin = Origin::next_of(app, method, String::new());
     let mut record = Record::find(ctx, &meta.namespace, &origin, (&[], &[]), true).await?;
     record.is_removed_by_hand = true;
+    record.consent = consent;
     if method != ReleaseMethod::Stack {
         prune(&mut record, (&[], &[]), pruning, |line| {
             ctx.print(&format!("{line}\n"))
@@ -65,7 +77,14 @@ pub async fn remove(ctx: &Context, app: &Application, pruning: Pruning) -> anyho
 /// If the objects cannot be read.
 pub async fn removal_text(ctx: &Context, app: &Application, pruning: Pruning) -> anyhow::Result<String> {
     let record = removable(ctx, app, pruning).await?;
+    audit(&record, pruning, Consent::Refused).await?.conclude(true)?;
     Ok(preview_pruning(&record, (&[], &[]), pruning).await?.text)
+}
+
+async fn audit<'a>(record: &Record<'a>, pruning: Pruning, consent: Consent) -> anyhow::Result<Audit<'a>> {
+    let mut audit = Audit::new(record.ctx, consent);
+    Box::pin(audit_pruning(&mut audit, record, (&[], &[]), pruning)).await?;
+    Ok(audit)
 }
 
 /// Fails if a Helm release would stay: its record has to stay too, and so nothing of it may change.
@@ -162,7 +181,7 @@ impl Record<'_> {
     }
 
     /// A release deletes only as much as both the parent and the child allow.
-    fn pruning_of(&self, child: &Application, own: Pruning) -> Pruning {
+    pub(super) fn pruning_of(&self, child: &Application, own: Pruning) -> Pruning {
         match child.spec.source.as_ref().filter(|_| !self.is_removed_by_hand) {
             None => own,
             Some(source) => Pruning {

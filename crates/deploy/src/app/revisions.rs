@@ -1,6 +1,8 @@
 //! The application of a chart that Helm installs by itself: it mirrors Helm's revisions.
 
-use skep_api::{Application, ApplicationObject, ApplicationRelease, Kind, ReleaseMethod, ReleasePhase};
+use skep_api::{
+    Application, ApplicationObject, ApplicationRelease, ApplicationSpec, Kind, ReleaseMethod, ReleasePhase,
+};
 use skep_client::{
     Context, ResourceId,
     writes::{delete_if_present, deletion},
@@ -8,6 +10,7 @@ use skep_client::{
 
 use super::{Origin, Pruning, Record, entry, prune, record::images};
 use crate::{
+    authority::{CHANGES_MAX, Intent, Verdict},
     chart::revision::{self, Revision},
     release::SiteValues,
 };
@@ -33,7 +36,7 @@ pub async fn record_revisions(ctx: &Context, namespace: &str, release: &str) -> 
     let mut revisions = Revision::all(ctx, namespace, release, limit).await?;
     let releases = Vec::from_iter(revisions.iter().map(listed));
     let Some(last) = revisions.pop() else {
-        SiteValues::of(namespace, release).write(ctx, &[]).await?;
+        SiteValues::of(namespace, release).delete(ctx).await?;
         return match record.exists() && record.app.spec.source.is_none() {
             true => delete_if_present(ctx, deletion(&record.id())).await,
             false => Ok(()),
@@ -49,7 +52,7 @@ pub async fn record_revisions(ctx: &Context, namespace: &str, release: &str) -> 
     });
     let changed = changed.await;
     record.unless_refused(changed)?;
-    let objects = entries(ctx, &charts[0], last.objects).await?;
+    let objects = entries_of_revision(ctx, &charts[0], last, &record.app.spec).await?;
     record.claim(&objects).await?;
     let pruning = Pruning {
         is_off: true,
@@ -89,11 +92,46 @@ pub(crate) async fn entries(
 ) -> anyhow::Result<Vec<ApplicationObject>> {
     let (namespace, _) = chart.split_once('/').unwrap_or_default();
     let documents = revision::documents(ctx, namespace, objects).await?;
-    let listed = documents.iter().map(|document| ApplicationObject {
+    Ok(documents
+        .iter()
+        .map(|document| entry_in(chart, &document.id))
+        .collect())
+}
+
+/// As [`entries`], without the objects that the revision's author could not list: a removal deletes whatever is listed.
+pub(crate) async fn entries_of_revision(
+    ctx: &Context,
+    chart: &str,
+    revision: Revision,
+    listed: &ApplicationSpec,
+) -> anyhow::Result<Vec<ApplicationObject>> {
+    let (namespace, _) = chart.split_once('/').unwrap_or_default();
+    let documents = revision::documents(ctx, namespace, revision.objects).await?;
+    let (added, intents): (Vec<_>, Vec<_>) = documents
+        .iter()
+        .filter_map(|document| Some((&document.id, Intent::listing(&document.id, listed)?)))
+        .unzip();
+    let mut refused = Vec::new();
+    for (ids, intents) in added.chunks(CHANGES_MAX).zip(intents.chunks(CHANGES_MAX)) {
+        let verdict = Verdict::of(ctx, std::slice::from_ref(&revision.record), intents).await?;
+        refused.extend(
+            (0..)
+                .zip(ids)
+                .filter(|(index, _)| !verdict.allows(*index))
+                .map(|(_, id)| *id),
+        );
+    }
+    let allowed = documents
+        .iter()
+        .filter(|document| !refused.contains(&&document.id));
+    Ok(allowed.map(|document| entry_in(chart, &document.id)).collect())
+}
+
+fn entry_in(chart: &str, id: &ResourceId) -> ApplicationObject {
+    ApplicationObject {
         chart: chart.to_owned(),
-        ..entry(&document.id)
-    });
-    Ok(listed.collect())
+        ..entry(id)
+    }
 }
 
 fn listed(revision: &Revision) -> ApplicationRelease {
@@ -103,6 +141,7 @@ fn listed(revision: &Revision) -> ApplicationRelease {
         "failed" => ReleasePhase::Failed,
         _ => ReleasePhase::Pending,
     };
+    let hooks = revision.hooks.iter().flat_map(|hook| &hook.objects);
     ApplicationRelease {
         number: revision.number,
         method: ReleaseMethod::Helm,
@@ -114,7 +153,10 @@ fn listed(revision: &Revision) -> ApplicationRelease {
         } else {
             String::new()
         },
-        images: images(&[&revision.objects[..], &revision.hooks].concat(), Vec::new()),
+        images: images(
+            &Vec::from_iter(revision.objects.iter().chain(hooks).cloned()),
+            Vec::new(),
+        ),
         ..ApplicationRelease::default()
     }
 }

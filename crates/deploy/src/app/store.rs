@@ -12,8 +12,10 @@ use skep_client::{
     writes::{create, delete_if_present, deletion, write_options},
 };
 use skep_proto::Validation;
+use skep_volume_backup::objects::{AUTHOR, UNKNOWN_AUTHOR};
 
 use super::Content;
+use crate::authority::RecordRef;
 
 /// Half of what a Secret holds.
 const PART_BYTES: usize = 512 << 10;
@@ -43,19 +45,28 @@ impl Packed {
     }
 
     /// Replaces the parts of an earlier attempt.
-    pub(super) async fn write(&self, ctx: &Context, app: &Application, number: i32) -> anyhow::Result<()> {
+    pub(super) async fn write(
+        &self,
+        ctx: &Context,
+        app: &Application,
+        number: i32,
+        is_foreign: bool,
+    ) -> anyhow::Result<()> {
         let meta = &app.metadata;
         let owner = json!({ "apiVersion": Kind::Application.api_version(), "kind": "Application", "name": meta.name, "uid": meta.uid });
         for (part, bytes) in (1..).zip(self.0.chunks(PART_BYTES)) {
             let id = secret(app, number, part);
             delete_if_present(ctx, deletion(&id)).await?;
-            let document = json!({
+            let mut document = json!({
                 "apiVersion": "v1",
                 "kind": "Secret",
                 "metadata": { "name": id.name, "namespace": id.namespace, "ownerReferences": [owner] },
                 "type": "skep.io/release",
                 "data": { KEY: BASE64_STANDARD.encode(bytes) },
             });
+            if is_foreign {
+                document["metadata"]["annotations"] = json!({ AUTHOR: UNKNOWN_AUTHOR });
+            }
             create(ctx, document, write_options(Validation::Strict, false)).await?;
         }
         Ok(())
@@ -70,6 +81,8 @@ pub(super) async fn read(
     let number = release.number;
     let name = &app.metadata.name;
     let mut packed = Vec::new();
+    let is_last = app.spec.releases.last() == Some(release);
+    let mut records = Vec::from_iter(is_last.then(|| RecordRef::of_history(app)));
     let lost = |why: &str| {
         format!(
             "the content of release {number} of {name} is {why}: install it again from {}",
@@ -79,6 +92,7 @@ pub(super) async fn read(
     for part in 1..=release.parts {
         let found = reads::find(ctx, &secret(app, number, part)).await?;
         let found = found.with_context(|| lost("missing"))?;
+        records.push(RecordRef::of_secret(&found));
         let text = found["data"][KEY].as_str().unwrap_or_default();
         BASE64_STANDARD
             .decode_vec(text, &mut packed)
@@ -89,7 +103,9 @@ pub(super) async fn read(
         .take(UNPACKED_BYTES_MAX)
         .read_to_end(&mut json);
     unpacked.with_context(|| lost("damaged"))?;
-    serde_json::from_slice(&json).with_context(|| lost("damaged"))
+    let mut content: Content = serde_json::from_slice(&json).with_context(|| lost("damaged"))?;
+    content.records = records;
+    Ok(content)
 }
 
 pub(super) async fn delete(

@@ -6,6 +6,7 @@ use skep_client::{Context, ResourceId, documents::Document, live, reads};
 
 use super::{Content, Origin, Pruning, Record, heal_chart, preview_pruning, record_revisions, store};
 use crate::{
+    authority::{Audit, HelmVerb, RecordRef, check_helm, disown_last_revision},
     bundle,
     chart::{
         claims::{DataHolders, Operation},
@@ -109,6 +110,7 @@ pub(crate) async fn recover(
     let options = InstallOptions {
         wait: true,
         is_pull: options.is_pull,
+        consent: options.consent,
         timeout: options.timeout,
         quiet: options.quiet,
         pruning: Pruning {
@@ -125,7 +127,16 @@ pub(crate) async fn recover(
     }
 }
 
-/// The objects of a release, by default the last, as it would apply them; and a line for each that it would delete.
+/// A release as it would be applied.
+pub(super) struct Stored {
+    pub documents: Vec<Document>,
+    /// The records that they were read from.
+    pub records: Vec<RecordRef>,
+    /// A line for each object that it would delete.
+    pub deletions: String,
+}
+
+/// The objects of a release, by default the last.
 ///
 /// # Errors
 /// If there is no such release, or its content is lost.
@@ -133,7 +144,7 @@ pub(super) async fn documents(
     ctx: &Context,
     app: &Application,
     number: Option<i32>,
-) -> anyhow::Result<(Vec<Document>, String)> {
+) -> anyhow::Result<Stored> {
     let release = release_of(app, number)?;
     let namespace = &app.metadata.namespace;
     let ctx = &ctx.with_default_namespace(namespace);
@@ -142,12 +153,8 @@ pub(super) async fn documents(
     if let Some(name) = helm_release(app) {
         let mut revisions = Revision::all(ctx, namespace, name, usize::MAX).await?.into_iter();
         let found = revisions.find(|revision| revision.number == release.number);
-        let documents = revision::documents(
-            ctx,
-            namespace,
-            found.context("Helm no longer has this revision")?.objects,
-        )
-        .await?;
+        let found = found.context("Helm no longer has this revision")?;
+        let documents = revision::documents(ctx, namespace, found.objects).await?;
         let objects = Vec::from_iter(documents.iter().map(|document| super::entry(&document.id)));
         let mut record = Record::find(ctx, namespace, &origin, (&[], &[]), true).await?;
         record
@@ -157,14 +164,24 @@ pub(super) async fn documents(
             .iter_mut()
             .for_each(|object| object.chart.clear());
         let dropped = preview_pruning(&record, (&objects, &app.spec.charts), Pruning::default()).await?;
-        return Ok((documents, dropped.text));
+        return Ok(Stored {
+            documents,
+            records: vec![found.record],
+            deletions: dropped.text,
+        });
     }
     let session = Session {
         ctx,
         options: &options,
     };
     let request = Request::stored(origin, store::read(ctx, app, release).await?);
-    Installation::prepare(&session, request).await?.documents().await
+    let installation = Installation::prepare(&session, request).await?;
+    let (documents, records, deletions) = installation.documents().await?;
+    Ok(Stored {
+        documents,
+        records,
+        deletions,
+    })
 }
 
 /// The site's variables of a stack.
@@ -254,7 +271,11 @@ pub(super) async fn apply(
             && app.spec.releases.last() == Some(release)
             && !options.dry_run
         {
-            let healed = heal_chart(ctx, &app.spec.charts[0], documents(ctx, app, None).await?.0).await?;
+            let Stored {
+                documents, records, ..
+            } = documents(ctx, app, None).await?;
+            let healed =
+                heal_chart(ctx, &app.spec.charts[0], (documents, records), options.consent()).await?;
             return Session { ctx, options }.print_line(&format!(
                 "{healed}release {name} is as revision {}",
                 release.number
@@ -267,12 +288,21 @@ pub(super) async fn apply(
         let options = DeployOptions {
             prune: !options.pruning.is_off && app.spec.releases.last() != Some(release),
             quiet: options.quiet,
+            consent: options.consent(),
             dry_run: options.dry_run,
             wait: options.wait.then_some(options.timeout),
             ..DeployOptions::default()
         };
         return stack::redeploy(ctx, &app.metadata.namespace, (origin, content), options).await;
     }
+    let mut audit = Audit::new(ctx, options.consent());
+    audit
+        .check(
+            &content.records,
+            &bundle::image_intents(ctx, &content.images).await?,
+        )
+        .await?;
+    audit.conclude(options.dry_run)?;
     if !options.dry_run {
         bundle::restore_images(ctx, &content.images, &release.source).await?;
     }
@@ -308,6 +338,8 @@ async fn helm_rollback(
             .check_revision(ctx, &helm, Some(revision.unsigned_abs()))
             .await?;
     }
+    let verb = HelmVerb::Rollback(Some(revision.unsigned_abs()));
+    let is_trusted = check_helm(ctx, (namespace, name), verb, options.consent(), options.dry_run).await?;
     if options.dry_run {
         return ctx.print(&format!(
             "Helm would roll {name} back to revision {revision} (dry run)\n"
@@ -332,6 +364,9 @@ async fn helm_rollback(
         command.args(["--wait", "--wait-for-jobs"]);
     }
     let rolled = capture(&mut command).await;
+    if !is_trusted {
+        disown_last_revision(ctx, namespace, name).await?;
+    }
     record_revisions(ctx, namespace, name).await?;
     rolled.with_context(|| format!("cannot roll the release {name} back"))?;
     Session { ctx, options }.print_line(&format!("release {name} is as revision {revision}"))

@@ -7,8 +7,9 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use serde_json::Value;
+use skep_api::Kind;
 use skep_client::{
-    Context,
+    Context, ResourceId,
     format::{section, size},
 };
 use skep_deploy_bundle::{Image, SNAPSHOT_REPOSITORY};
@@ -19,7 +20,10 @@ use skep_image_transfer::Cluster;
 use skep_proto::{InfoRequest, NodeImages};
 
 use super::{Transfer, upload};
-use crate::running::Running;
+use crate::{
+    authority::{Action, Intent},
+    running::Running,
+};
 
 const POLL: Duration = Duration::from_millis(100);
 
@@ -234,6 +238,29 @@ pub(crate) async fn restore_images(
         crate::running::warn_of_outdated(ctx, &cluster, &restored).await;
     }
     Ok(())
+}
+
+/// The names that [`restore_images`] would move, which all namespaces share.
+pub(crate) async fn image_intents(
+    ctx: &Context,
+    images: &BTreeMap<String, String>,
+) -> anyhow::Result<Vec<Intent>> {
+    if images.is_empty() {
+        return Ok(Vec::new());
+    }
+    let entries = Cluster::new(ctx.connection().await?)
+        .list()
+        .await
+        .unwrap_or_default();
+    let is_current = |name: &String, digest: &String| {
+        entries
+            .iter()
+            .any(|entry| (&entry.reference, &entry.digest) == (name, digest))
+    };
+    let moved = images.iter().filter(|(name, digest)| !is_current(name, digest));
+    let intent =
+        |(name, _): (&String, _)| Intent::of_id(Action::Access, &ResourceId::new(Kind::Image, "", name));
+    Ok(moved.map(intent).collect())
 }
 
 /// The names of the bundle's images.

@@ -10,7 +10,7 @@ use skep_client::{Context, documents::Document};
 use skep_deploy_bundle::Bundle;
 use skep_image_transfer::Cluster;
 
-pub(crate) use self::images::restore_images;
+pub(crate) use self::images::{image_intents, restore_images};
 pub use self::inventory::Inventory;
 use self::{disk_space::DiskSpace, images::Images};
 use crate::{
@@ -105,6 +105,7 @@ pub async fn install(
     if options.dry_run || images.are_all_present() {
         installation.check_objects()?;
     }
+    Box::pin(installation.check_authority()).await?;
     confirmation.await?;
     if options.dry_run {
         return session.print_line("Nothing was changed (dry run)");

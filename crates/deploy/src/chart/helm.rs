@@ -64,6 +64,18 @@ impl Helm {
 
     /// A command with the context's cluster and user.
     pub async fn connected(&self, ctx: &Context, namespace: &str) -> anyhow::Result<Command> {
+        let options = ctx.options();
+        self.connected_as(ctx, namespace, (options.as_user.as_ref(), &options.as_group))
+            .await
+    }
+
+    /// A command that impersonates this user with these groups.
+    pub(crate) async fn connected_as(
+        &self,
+        ctx: &Context,
+        namespace: &str,
+        (user, groups): (Option<&String>, &[String]),
+    ) -> anyhow::Result<Command> {
         let config = ctx.config();
         let options = ctx.options();
         let name = options.context.as_ref().unwrap_or(&config.current_context);
@@ -92,18 +104,8 @@ impl Helm {
             "--namespace",
             namespace,
         ]);
-        command.args(
-            options
-                .as_user
-                .iter()
-                .map(|user| format!("--kube-as-user={user}")),
-        );
-        command.args(
-            options
-                .as_group
-                .iter()
-                .map(|group| format!("--kube-as-group={group}")),
-        );
+        command.args(user.map(|user| format!("--kube-as-user={user}")));
+        command.args(groups.iter().map(|group| format!("--kube-as-group={group}")));
         Ok(command)
     }
 

@@ -9,6 +9,8 @@ use serde_json::Value;
 use skep_api::{Time, yaml};
 use skep_client::{Context, Header, ResourceId, discovery, documents::Document};
 
+use crate::authority::RecordRef;
+
 /// Bounds what a damaged record unpacks to.
 const UNPACKED_BYTES_MAX: u64 = 256 << 20;
 
@@ -23,7 +25,17 @@ pub(crate) struct Revision {
     pub chart: String,
     pub time: Option<Time>,
     pub objects: Vec<Value>,
-    pub hooks: Vec<Value>,
+    pub hooks: Vec<Hook>,
+    /// False if Helm could find more in the record than this has.
+    pub is_plain: bool,
+    /// Its Secret.
+    pub record: RecordRef,
+}
+
+/// The objects that Helm creates at some events, such as `pre-rollback`.
+pub(crate) struct Hook {
+    pub events: Vec<String>,
+    pub objects: Vec<Value>,
 }
 
 impl Revision {
@@ -61,7 +73,7 @@ impl Revision {
         Ok(Self::all(ctx, namespace, release, 1).await?.pop())
     }
 
-    fn of(secret: &Value) -> anyhow::Result<Self> {
+    pub(crate) fn of(secret: &Value) -> anyhow::Result<Self> {
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
         // Helm encodes its data, and the API encodes the Secret's.
         let packed = BASE64_STANDARD.decode(BASE64_STANDARD.decode(text(&secret["data"]["release"]))?)?;
@@ -73,7 +85,30 @@ impl Revision {
         let info = &record["info"];
         let chart = &record["chart"]["metadata"];
         let hooks = record["hooks"].as_array().into_iter().flatten();
+        let manifests = Vec::from_iter(
+            hooks
+                .clone()
+                .map(|hook| yaml::chart_documents(&text(&hook["manifest"])).ok()),
+        );
+        // Go matches the names of fields regardless of their case.
+        let holders = hooks.clone().chain([&record]);
+        let mut names = holders
+            .filter_map(Value::as_object)
+            .flat_map(|fields| fields.keys());
+        let has_plain_names =
+            names.all(|name| name.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_'));
+        let hook = |(hook, objects): (&Value, Option<Vec<Value>>)| Hook {
+            events: hook["events"]
+                .as_array()
+                .into_iter()
+                .flatten()
+                .map(text)
+                .collect(),
+            objects: objects.unwrap_or_default(),
+        };
         Ok(Self {
+            is_plain: has_plain_names && manifests.iter().all(Option::is_some),
+            record: RecordRef::of_secret(secret),
             number: serde_json::from_value(record["version"].clone())?,
             status: text(&info["status"]),
             description: text(&info["description"]),
@@ -83,10 +118,7 @@ impl Revision {
                 .ok()
                 .map(|time| Time::from(time).whole_secs()),
             objects: yaml::chart_documents(&text(&record["manifest"]))?,
-            hooks: hooks
-                .filter_map(|hook| yaml::chart_documents(&text(&hook["manifest"])).ok())
-                .flatten()
-                .collect(),
+            hooks: hooks.zip(manifests).map(hook).collect(),
         })
     }
 }

@@ -129,7 +129,7 @@ impl Installation<'_> {
         let documents = self.objects.documents(self.session.ctx, true).await?;
         let mut entries = Vec::from_iter(documents.iter().map(entry_of));
         for chart in &self.charts {
-            entries.extend(chart.entries(self.session).await?);
+            entries.extend(chart.entries(self.session, &self.record.app().spec).await?);
         }
         Ok(entries)
     }

@@ -1,5 +1,6 @@
 //! Installs one release of an application: plan, manifests, charts, pruning. Every step is idempotent, so running it again resumes.
 
+mod audit;
 mod charts;
 mod conclusion;
 mod definitions;
@@ -23,11 +24,16 @@ use skep_api::{ApplicationObject, ObjectKey};
 use skep_client::{Context, documents::Document};
 use skep_deploy_bundle::Bundle;
 
-use self::{charts::ChartRelease, objects::Objects, waves::is_unfinished};
+use self::{
+    charts::{ChartRelease, Operator},
+    objects::Objects,
+    waves::is_unfinished,
+};
 pub use self::{handover::Siblings, hooks::is_permanent, session::is_transient, waves::WaveNotReady};
 pub(crate) use self::{handover::entries, hooks::Permanent, session::Session, values::SiteValues};
 use crate::{
     app::{self, Content, Origin, Pruning, Record, entry},
+    authority::{Consent, RecordRef, Verdict},
     marks, sync_order,
 };
 
@@ -50,6 +56,8 @@ pub struct InstallOptions {
     pub roll_back: bool,
     /// Reports only progress and warnings.
     pub quiet: bool,
+    /// For changes that the author of a stored release, or of remembered values, could not make.
+    pub consent: Consent,
 }
 
 /// A release that is to be installed.
@@ -87,6 +95,8 @@ pub(crate) struct Installation<'a> {
     session: &'a Session<'a>,
     pub(crate) record: Record<'a>,
     content: Content,
+    /// The records that the remembered patches were read from.
+    patch_records: Vec<RecordRef>,
     charts: Vec<ChartRelease>,
     objects: Objects,
     /// The manifests and the charts' objects, once they are planned.
@@ -101,6 +111,17 @@ pub(crate) struct Installation<'a> {
     is_ordered: bool,
     /// The applications that the release drops, with their descendants.
     dropped_children: Vec<ObjectKey>,
+}
+
+impl InstallOptions {
+    /// A pull needs none: whoever edits its namespace can use its account.
+    pub(crate) fn consent(&self) -> Consent {
+        if self.is_pull {
+            Consent::Given
+        } else {
+            self.consent
+        }
+    }
 }
 
 impl Request<'_> {
@@ -137,6 +158,7 @@ pub async fn install(ctx: &Context, request: Request<'_>, options: &InstallOptio
     session.print_line(&installation.plan().await?)?;
     installation.check_claims().await?;
     installation.objects.check()?;
+    Box::pin(installation.check_authority()).await?;
     if options.dry_run {
         return session.print_line("Nothing was changed (dry run)");
     }
@@ -152,6 +174,15 @@ impl<'a> Installation<'a> {
         if request.reuse == Reuse::None {
             content.refuse_bare_ciphertext()?;
         }
+        let records = if session.options.is_pull {
+            &[][..]
+        } else {
+            &content.records[..]
+        };
+        let verdict = session
+            .retry(async || Verdict::of(ctx, records, &[]).await)
+            .await?;
+        content.is_foreign = !verdict.is_trusted();
         let mut charts = Vec::new();
         for chart in &content.charts {
             let new = async || {
@@ -160,7 +191,7 @@ impl<'a> Installation<'a> {
                     (&content, chart),
                     request.bundle,
                     request.forgets_values,
-                    request.reuse,
+                    (request.reuse, Operator::of(&verdict)),
                 )
                 .await
             };
@@ -180,18 +211,24 @@ impl<'a> Installation<'a> {
             )
             .await
         };
-        let record = session.retry(find).await?;
+        let mut record = session.retry(find).await?;
+        record.consent = session.options.consent();
+        record
+            .causes
+            .extend(content.records.iter().filter(|_| content.is_foreign).cloned());
+        let mut patch_records = Vec::new();
         let remembered = async || {
             let earlier = session.retry(async || record.site_values().await).await?;
-            anyhow::Ok(earlier.map(|earlier| earlier.patches).unwrap_or_default())
+            anyhow::Ok(earlier.unwrap_or_default())
         };
         let known = if has_patches {
             // Passing the patches again is the remedy where the remembered ones cannot be read.
-            remembered().await.unwrap_or_default()
+            remembered().await.unwrap_or_default().patches
         } else if request.forgets_values {
             Vec::new()
         } else {
-            content.patches = remembered().await?;
+            let earlier = remembered().await?;
+            (content.patches, patch_records) = (earlier.patches, earlier.records);
             content.patches.clone()
         };
         let mut manifests = content.patched(ctx, |patch| {
@@ -211,6 +248,7 @@ impl<'a> Installation<'a> {
             dropped_children: Vec::new(),
             objects: Objects::new(manifests, &charts, request.reuse, is_new),
             content,
+            patch_records,
             charts,
             all: Vec::new(),
             planned: Vec::new(),
@@ -318,13 +356,16 @@ impl<'a> Installation<'a> {
         Ok((documents, dropped.deletions))
     }
 
-    /// As [`Self::manifests`], with the objects of the charts.
-    pub(crate) async fn documents(&self) -> anyhow::Result<(Vec<Document>, String)> {
+    /// As [`Self::manifests`], with the objects of the charts, and the records that all of them come from.
+    pub(crate) async fn documents(&self) -> anyhow::Result<(Vec<Document>, Vec<RecordRef>, String)> {
         let (mut documents, dropped) = self.manifests(true).await?;
+        let mut records = self.content.records.clone();
         for chart in &self.charts {
-            documents.extend(chart.documents(self.session).await?);
+            let (objects, revision) = chart.documents(self.session).await?;
+            documents.extend(objects);
+            records.extend(revision);
         }
-        Ok((documents, dropped))
+        Ok((documents, records, dropped))
     }
 
     /// Records the release, and carries out the plan.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use anyhow::bail;
 use serde_json::{Value, json};
-use skep_api::{ApplicationObject, Kind};
+use skep_api::{ApplicationObject, ApplicationSpec, Kind};
 use skep_client::{Context, Header, ResourceId, documents::Document, errors, reads, writes::write_options};
 use skep_deploy_render::object_name;
 use skep_proto::{PlanResponse, Validation};
@@ -21,6 +21,7 @@ use super::{
 use crate::{
     app::entry,
     apply::{apply_strictly, with_word},
+    authority::{Action, Intent},
     marks, plan, recreate,
     sync_order::{self, Hook, Phase, Wave},
 };
@@ -157,6 +158,32 @@ impl Objects {
 
     pub(super) fn deferred_entries(&self, namespace: &str) -> Vec<ApplicationObject> {
         handover::entries(self.unresolved(), namespace)
+    }
+
+    /// The changes of the planned manifests, and the entries that the others add to the application's list.
+    pub(super) fn intents(&self, namespace: &str, listed: &ApplicationSpec) -> Vec<Intent> {
+        let planned = self.documents.iter().map(|document| &document.value);
+        let unresolved = self.unresolved().filter(|manifest| self.is_applied(manifest));
+        let write = |manifest: &Value| {
+            let is_replaced = self
+                .replaced
+                .iter()
+                .any(|id| ResourceId::of_document(manifest).as_ref() == Some(id));
+            // A hook runs again, and may be deleted, although its manifest is unchanged.
+            if is_replaced || Hook::of(manifest).is_some() {
+                Intent::new(Action::Apply, manifest.clone(), namespace)
+            } else {
+                Intent::write(manifest.clone(), namespace, listed)
+            }
+        };
+        let is_planned = |one: &&Document| self.documents.iter().any(|planned| planned.id == one.id);
+        let is_listed = |one: &&Document| self.is_new || !sync_order::is_temporary(&one.value);
+        let others = self
+            .declared
+            .iter()
+            .filter(|one| !is_planned(one) && is_listed(one));
+        let listings = others.filter_map(|document| Intent::listing(&document.id, listed));
+        planned.chain(unresolved).map(write).chain(listings).collect()
     }
 
     /// In order; always with the default wave.

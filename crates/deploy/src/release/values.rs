@@ -9,6 +9,9 @@ use skep_client::{
     writes::{create, delete_if_present, deletion, write_options},
 };
 use skep_proto::Validation;
+use skep_volume_backup::objects::{AUTHOR, OWN_AUTHOR, UNKNOWN_AUTHOR};
+
+use crate::authority::RecordRef;
 
 /// The Secret's only key: a JSON array with the text of each file.
 const KEY: &str = "files.json";
@@ -25,29 +28,39 @@ impl SiteValues {
         ))
     }
 
-    /// The texts of the values files; later ones win.
-    pub(crate) async fn read(&self, ctx: &Context) -> anyhow::Result<Vec<String>> {
-        Ok(self.find(ctx).await?.unwrap_or_default())
+    pub(crate) async fn delete(&self, ctx: &Context) -> anyhow::Result<()> {
+        delete_if_present(ctx, deletion(&self.0)).await
     }
 
-    /// Replaces them; without any, the Secret goes.
-    pub(crate) async fn write(&self, ctx: &Context, files: &[String]) -> anyhow::Result<()> {
+    /// Replaces them; without any, the Secret goes. Those from somebody else's record are stored without an author.
+    pub(crate) async fn write(
+        &self,
+        ctx: &Context,
+        files: &[String],
+        is_foreign: bool,
+    ) -> anyhow::Result<()> {
         let Self(id) = self;
         if files.is_empty() {
-            return delete_if_present(ctx, deletion(id)).await;
+            return self.delete(ctx).await;
         }
         let data = json!({ KEY: BASE64_STANDARD.encode(json!(files).to_string()) });
         if reads::find(ctx, id).await?.is_some() {
-            return live::merge(ctx, id, "", json!({ "data": data })).await.map(drop);
+            let author = if is_foreign { UNKNOWN_AUTHOR } else { OWN_AUTHOR };
+            let patch = json!({ "metadata": { "annotations": { AUTHOR: author } }, "data": data });
+            return live::merge(ctx, id, "", patch).await.map(drop);
         }
-        let metadata = json!({ "name": id.name, "namespace": id.namespace });
+        let mut metadata = json!({ "name": id.name, "namespace": id.namespace });
+        if is_foreign {
+            metadata["annotations"] = json!({ AUTHOR: UNKNOWN_AUTHOR });
+        }
         let secret = json!({ "apiVersion": "v1", "kind": "Secret", "metadata": metadata, "type": "skep.io/values", "data": data });
         create(ctx, secret, write_options(Validation::Strict, false))
             .await
             .map(drop)
     }
 
-    async fn find(&self, ctx: &Context) -> anyhow::Result<Option<Vec<String>>> {
+    /// The texts of the values files, of which later ones win; and their Secret.
+    pub(crate) async fn read(&self, ctx: &Context) -> anyhow::Result<Option<(Vec<String>, RecordRef)>> {
         let Self(id) = self;
         let Some(secret) = reads::find(ctx, id).await? else {
             return Ok(None);
@@ -62,6 +75,9 @@ impl SiteValues {
                 id.namespace
             )
         };
-        files.with_context(damaged).map(Some)
+        Ok(Some((
+            files.with_context(damaged)?,
+            RecordRef::of_secret(&secret),
+        )))
     }
 }

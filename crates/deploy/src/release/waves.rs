@@ -163,15 +163,27 @@ impl Installation<'_> {
         let mut entries = Vec::new();
         for index in 0..self.charts.len() {
             let chart = &self.charts[index];
-            session.retry(async || chart.deploy(session).await).await?;
+            session
+                .retry(async || chart.deploy(session, self.content.is_foreign).await)
+                .await?;
             if self.is_stored {
                 let heal = async || {
-                    app::heal_chart(session.ctx, &chart.name(), chart.documents(session).await?).await
+                    let (documents, mut records) = chart.documents(session).await?;
+                    records.extend(self.content.records.iter().cloned());
+                    app::heal_chart(
+                        session.ctx,
+                        &chart.name(),
+                        (documents, records),
+                        session.options.consent(),
+                    )
+                    .await
                 };
                 session.print_line(session.retry(heal).await?.trim_end())?;
             }
             let deferred = self.objects.deferred_after(session, index).await?;
-            let mut listed = session.retry(async || chart.entries(session).await).await?;
+            let mut listed = session
+                .retry(async || chart.entries(session, &self.record.app().spec).await)
+                .await?;
             listed.extend(deferred.iter().map(entry_of));
             self.claim(&listed).await?;
             Objects::apply_deferred(session, deferred).await?;

@@ -1,6 +1,7 @@
 //! Stacks from Compose files. A stack is the objects with its label, in the namespace of its name.
 
 mod adoption;
+mod audit;
 mod builder;
 mod control;
 mod deploy;

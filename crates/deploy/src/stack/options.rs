@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use skep_client::Context;
 
+use crate::authority::Consent;
+
 /// Which images a deployment builds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Building {
@@ -37,6 +39,10 @@ pub struct DeployOptions {
     pub roll_back: bool,
     /// Applies nothing if the content is that of the deployed release, and refuses that of a rejected one.
     pub skips_unchanged: bool,
+    /// True if the site's variables are those of the deployed release.
+    pub remembers_variables: bool,
+    /// For changes that the author of a stored release could not make.
+    pub consent: Consent,
 }
 
 impl DeployOptions {

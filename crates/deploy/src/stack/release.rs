@@ -70,7 +70,7 @@ pub(crate) async fn redeploy(
     options: DeployOptions,
 ) -> anyhow::Result<()> {
     restore_images(ctx, stack, &mut content.manifests, options.dry_run).await?;
-    let origin = origin.with_project(content.project);
+    let origin = origin.with_records_of(&content).with_project(content.project);
     let mut survey = Survey {
         is_deployed: true,
         ..Survey::default()
@@ -141,6 +141,7 @@ impl Deploy<'_> {
         self.check_duplicates(record.app(), &wanted, &live).await?;
         survey.announce(ctx, (&wanted, &converted.adopted), options)?;
         self.check_placement(&wanted, &live).await?;
+        Box::pin(self.check_authority(origin, &record, &mut content, (&wanted, &recorded, &live))).await?;
         let entries = Vec::from_iter(recorded.iter().map(|item| entry(&item.id)));
         let outcome = async {
             let begin = async || {
@@ -174,6 +175,7 @@ impl Deploy<'_> {
         let back = InstallOptions {
             timeout: options.wait.unwrap_or_default(),
             quiet: options.quiet,
+            consent: options.consent,
             // The rollback removes the services that this release has added, unless it would take those along that were kept before.
             pruning: Pruning {
                 is_off: has_orphans && !options.prune,

@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use serde_json::json;
 use skep_api::{Kind, ObjectKey, Pod, ServiceAccount, convert};
 use skep_grpc::{access_server, pod_tokens_server::PodTokens};
 use skep_pki::{Certificate, Identity};
@@ -13,20 +14,27 @@ use crate::{
     failure::Failure,
     join,
     replica::Replica,
+    write::{RECORD_REVIEW, Writer, review_records},
 };
 
 /// How long a pod's request waits for the service account of a new namespace.
 const ACCOUNT_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Clone)]
-pub(crate) struct AccessService(pub Arc<Authorizer>);
+pub(crate) struct AccessService(pub Arc<Authorizer>, pub Arc<Writer>);
 
 #[tonic::async_trait]
 impl access_server::Access for AccessService {
     async fn review(&self, request: Request<AccessReview>) -> Result<Response<AccessReview>, Status> {
         let caller = caller(request.extensions());
-        let document = convert::value_from_struct(request.into_inner().object.unwrap_or_default());
-        let object = convert::struct_from_value(review(&self.0, &caller, document).await?);
+        let mut document = convert::value_from_struct(request.into_inner().object.unwrap_or_default());
+        let answer = if document["kind"] == RECORD_REVIEW {
+            let status = Box::pin(review_records(&self.1, &caller, document["spec"].take())).await?;
+            json!({ "kind": RECORD_REVIEW, "status": status })
+        } else {
+            review(&self.0, &caller, document).await?
+        };
+        let object = convert::struct_from_value(answer);
         Ok(Response::new(AccessReview { object }))
     }
 

@@ -72,8 +72,14 @@ pub(crate) async fn for_clients(
             authorizer: handles.authorizer.clone(),
             predicting: Arc::default(),
         }))
-        .add_service(AccessServer::new(AccessService(handles.authorizer.clone())))
-        .add_service(PodTokensServer::new(AccessService(handles.authorizer.clone())))
+        .add_service(AccessServer::new(AccessService(
+            handles.authorizer.clone(),
+            handles.writer.clone(),
+        )))
+        .add_service(PodTokensServer::new(AccessService(
+            handles.authorizer.clone(),
+            handles.writer.clone(),
+        )))
         .add_service(TrustServer::new(TrustService(handles.membership.clone())))
         .add_service(PodSecurityServer::new(PodSecurityService(
             handles.authorizer.clone(),

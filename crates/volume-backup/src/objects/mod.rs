@@ -35,6 +35,16 @@ const TRANSIENT: [&str; 14] = [
 /// The field manager of a restored object until it has its own ones back, by this run or a repeated one.
 pub const MANAGER: &str = "skep-restore";
 
+/// Annotation of a release's Secret, and of an Application: its author, which the server seals.
+pub const AUTHOR: &str = "skep.io/author";
+/// Stated as [`AUTHOR`]: the content is not the writer's own.
+pub const UNKNOWN_AUTHOR: &str = "";
+/// Stated as [`AUTHOR`] in an update: all of the content is the writer's own now.
+pub const OWN_AUTHOR: &str = "writer";
+
+/// The types of the Secrets that have an [`AUTHOR`].
+const RECORD_TYPES: [&str; 3] = ["helm.sh/release.v1", "skep.io/release", "skep.io/values"];
+
 /// Kinds whose controller creates them again.
 const DERIVED: [&str; 3] = ["EndpointSlice", "Job", "Pod"];
 
@@ -205,6 +215,15 @@ pub fn plan<'a>(saved: &'a [Value], namespace: Option<&str>, renewed: &BTreeSet<
     plan
 }
 
+/// True for the objects in a namespace, for the volumes of its claims, and for the namespace itself.
+pub fn belongs_to(object: &Value, namespace: &str) -> bool {
+    match own_kind(object) {
+        "Namespace" => name(object) == namespace,
+        "PersistentVolume" => object["spec"]["claimRef"]["namespace"] == namespace,
+        _ => key(object).0 == namespace,
+    }
+}
+
 /// The namespaces that were being deleted.
 pub fn deleted_namespaces(saved: &[Value]) -> BTreeSet<&str> {
     let is_deleted = |object: &&Value| own_kind(object) == "Namespace" && is_deleting(object);
@@ -306,6 +325,19 @@ impl<'a> Index<'a> {
             &mut document,
             self.renewed.contains(text(&saved["spec"]["volumeName"])),
         );
+        let is_record = match own_kind(saved) {
+            "Secret" => RECORD_TYPES.contains(&text(&saved["type"])),
+            kind => {
+                kind == "Application"
+                    && ["releases", "objects", "charts"]
+                        .iter()
+                        .any(|list| saved["spec"][list].is_array())
+            }
+        };
+        // Or the record would pass for the work of the user who restores it.
+        if is_record && saved["metadata"]["annotations"][AUTHOR].is_null() {
+            document["metadata"]["annotations"][AUTHOR] = UNKNOWN_AUTHOR.into();
+        }
         let policy = text(&saved["spec"]["policyName"]);
         let mut restored = Restored {
             document,

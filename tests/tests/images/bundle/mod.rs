@@ -4,6 +4,7 @@
 
 mod air_gap;
 mod applications;
+mod authors;
 mod channels;
 mod charts;
 mod create;

@@ -5,10 +5,11 @@ use clap::{ArgAction, Args};
 use skep_client::Context;
 use skep_deploy::{
     app::{self, Pruning},
+    authority::Consent,
     release::InstallOptions,
 };
 
-use crate::args::{wait::WaitArgs, write::DryRunArgs};
+use crate::args::{consent::ConsentArgs, wait::WaitArgs, write::DryRunArgs};
 
 /// The flags for pruning the objects that a release drops; to be flattened into a command's arguments.
 #[derive(Args, Debug)]
@@ -54,6 +55,8 @@ pub(super) struct SyncArgs {
     wait: ProgressArgs,
     #[command(flatten)]
     prune: PruneArgs,
+    #[command(flatten)]
+    consent: ConsentArgs,
 }
 
 #[derive(Args, Debug)]
@@ -74,6 +77,17 @@ pub(super) struct RemoveArgs {
     dry_run: DryRunArgs,
     #[command(flatten)]
     data: DataArgs,
+    #[command(flatten)]
+    consent: ConsentArgs,
+}
+
+impl SyncArgs {
+    fn options(&self) -> InstallOptions {
+        InstallOptions {
+            consent: self.consent.consent(),
+            ..self.wait.options(&self.prune, self.dry_run.is_on())
+        }
+    }
 }
 
 impl PruneArgs {
@@ -106,13 +120,14 @@ impl ProgressArgs {
             skips_unchanged: false,
             roll_back: false,
             quiet: self.quiet,
+            consent: Consent::Refused,
         }
     }
 }
 
 pub(super) async fn sync(args: &SyncArgs, ctx: &Context) -> anyhow::Result<()> {
     let app = app::get(ctx, &args.name).await?;
-    let options = args.wait.options(&args.prune, args.dry_run.is_on());
+    let options = args.options();
     if app.spec.source.is_none() {
         return app::sync(ctx, &app, &options).await;
     }
@@ -135,7 +150,7 @@ pub(super) async fn roll_back(
     ctx: &Context,
 ) -> anyhow::Result<()> {
     let app = app::get(ctx, &common.name).await?;
-    let options = common.wait.options(&common.prune, common.dry_run.is_on());
+    let options = common.options();
     if app.spec.source.is_some() && !common.dry_run.is_on() {
         return app::roll_back_pulled(ctx, &app, *release, &options).await;
     }
@@ -149,5 +164,5 @@ pub(super) async fn remove(args: &RemoveArgs, ctx: &Context) -> anyhow::Result<(
         return ctx
             .print(&(app::removal_text(ctx, &app, pruning).await? + "Nothing was changed (dry run)\n"));
     }
-    app::remove(ctx, &app, pruning).await
+    app::remove(ctx, &app, pruning, args.consent.consent()).await
 }

@@ -15,7 +15,7 @@ use skep_deploy::{
 
 use super::TrustArgs;
 use crate::{
-    args::write::DryRunArgs,
+    args::{consent::ConsentArgs, write::DryRunArgs},
     commands::app::{ProgressArgs, PruneArgs},
 };
 
@@ -53,12 +53,15 @@ pub(super) struct InstallArgs {
     /// Do not prompt for confirmation; the prompt appears only on a terminal
     #[arg(short, long)]
     yes: bool,
+    #[command(flatten)]
+    consent: ConsentArgs,
 }
 
 pub(super) async fn run(args: InstallArgs, ctx: &Context) -> anyhow::Result<()> {
     let bundle = args.trust.open(ctx, &args.bundle)?;
     let mut options = args.wait.options(&args.prune, args.dry_run.is_on());
     options.roll_back = args.rollback_on_failure;
+    options.consent = args.consent.consent();
     let site = SiteOptions {
         app: args.app,
         values: args.values,

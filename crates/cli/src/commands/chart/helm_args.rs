@@ -39,10 +39,21 @@ impl HelmArgs {
         last.is_some_and(|value| !matches!(value, "=none" | "=false"))
     }
 
-    /// Removes `--delete-claims`, which ends up here when it follows a revision or a flag of Helm; true if it was there.
-    pub(super) fn take_delete_claims(&mut self) -> bool {
+    /// True if an upgrade starts from the values of the last revision. Helm takes them also if it is given none.
+    pub(super) fn reuses_values(&self) -> bool {
+        let has = |flag: &str| {
+            self.texts()
+                .any(|word| word == flag || word.strip_prefix(flag) == Some("=true"))
+        };
+        let has_values =
+            self.values_files().next().is_some() || self.texts().any(|word| word.starts_with("--set"));
+        !has("--reset-values") && (!has_values || self.texts().any(|word| word.contains("reuse-values")))
+    }
+
+    /// Removes a flag of skep, which ends up here when it follows a revision or a flag of Helm; true if it was there.
+    pub(super) fn take(&mut self, flag: &str) -> bool {
         let count = self.words.len();
-        self.words.retain(|word| word != "--delete-claims");
+        self.words.retain(|word| word != flag);
         self.words.len() < count
     }
 

@@ -1,5 +1,6 @@
 //! `skep chart`: Helm with skep's context, on charts from files and bundles.
 
+mod authority;
 mod helm_args;
 
 use std::{
@@ -15,6 +16,7 @@ use skep_api::yaml;
 use skep_client::{Context, errors, text::read_text};
 use skep_deploy::{
     app::record_revisions,
+    authority::{HelmVerb, disown_last_revision},
     bundle::upload_images,
     chart::{
         claims::{DataHolders, Operation},
@@ -27,6 +29,10 @@ use tokio::process::Command;
 
 use self::helm_args::HelmArgs;
 use super::bundle::TrustArgs;
+use crate::args::consent::ConsentArgs;
+
+const DELETE_CLAIMS: &str = "--delete-claims";
+const TRUST_RECORD: &str = "--trust-record";
 
 /// Arguments of `skep chart`.
 #[derive(Args, Debug)]
@@ -54,10 +60,10 @@ enum Action {
     /// List the revisions of a release
     History(ReleaseArgs),
     /// Run the tests of a release
-    Test(ReleaseArgs),
+    Test(ChangeArgs),
     /// Remove a release
     #[command(visible_aliases = ["rm", "remove"])]
-    Uninstall(ReleaseArgs),
+    Uninstall(ChangeArgs),
     /// List the releases
     #[command(visible_alias = "ls")]
     List(HelmArgs),
@@ -75,6 +81,8 @@ struct DeployArgs {
     #[arg(long)]
     delete_claims: bool,
     #[command(flatten)]
+    consent: ConsentArgs,
+    #[command(flatten)]
     helm: HelmArgs,
 }
 
@@ -85,6 +93,8 @@ struct RollbackArgs {
     /// Delete the claims that the target revision does not have, with their data
     #[arg(long)]
     delete_claims: bool,
+    #[command(flatten)]
+    consent: ConsentArgs,
     #[command(flatten)]
     helm: HelmArgs,
 }
@@ -97,22 +107,51 @@ struct ReleaseArgs {
     helm: HelmArgs,
 }
 
+#[derive(Args, Debug)]
+struct ChangeArgs {
+    /// The release's name
+    release: String,
+    #[command(flatten)]
+    consent: ConsentArgs,
+    #[command(flatten)]
+    helm: HelmArgs,
+}
+
+impl ChangeArgs {
+    async fn check(&mut self, verb: HelmVerb<'_>, ctx: &Context) -> anyhow::Result<()> {
+        self.consent.trust_record |= self.helm.take(TRUST_RECORD);
+        let flags = (&self.consent, &self.helm);
+        authority::check(ctx, (ctx.namespace(), &self.release), verb, flags)
+            .await
+            .map(drop)
+    }
+}
+
 /// Runs Helm, which prints its own results and errors.
 ///
 /// # Errors
 /// If there is no Helm, chart or context.
 pub(crate) async fn run(args: ChartArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
+    let mut is_trusted = true;
     let (verb, release, helm) = match args.action {
         Action::Install(args) => return deploy("install", args, ctx).await,
         Action::Upgrade(args) => return deploy("upgrade", args, ctx).await,
         Action::Rollback(mut args) => {
-            args.delete_claims |= args.helm.take_delete_claims();
+            args.delete_claims |= args.helm.take(DELETE_CLAIMS);
+            args.consent.trust_record |= args.helm.take(TRUST_RECORD);
             check_rollback(&args, ctx).await?;
+            let verb = HelmVerb::Rollback(args.helm.revision());
+            let flags = (&args.consent, &args.helm);
+            is_trusted = authority::check(ctx, (ctx.namespace(), &args.release), verb, flags).await?;
             ("rollback", Some(args.release), args.helm)
         }
         Action::History(args) => ("history", Some(args.release), args.helm),
-        Action::Test(args) => ("test", Some(args.release), args.helm),
-        Action::Uninstall(args) => {
+        Action::Test(mut args) => {
+            args.check(HelmVerb::Test, ctx).await?;
+            ("test", Some(args.release), args.helm)
+        }
+        Action::Uninstall(mut args) => {
+            args.check(HelmVerb::Uninstall, ctx).await?;
             warn_of_claims(&args, ctx).await;
             ("uninstall", Some(args.release), args.helm)
         }
@@ -121,13 +160,17 @@ pub(crate) async fn run(args: ChartArgs, ctx: &Context) -> anyhow::Result<ExitCo
     let mut command = Helm::find(ctx, None)?.connected(ctx, ctx.namespace()).await?;
     let code = exit_code(command.arg(verb).args(&release).args(&helm.words)).await?;
     if let Some(release) = release.filter(|_| matches!(verb, "rollback" | "uninstall")) {
+        if !is_trusted && !helm.is_dry_run() {
+            disown_last_revision(ctx, helm.namespace().unwrap_or(ctx.namespace()), &release).await?;
+        }
         record(ctx, ctx.namespace(), &release, &helm).await;
     }
     Ok(code)
 }
 
 async fn deploy(verb: &str, mut args: DeployArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
-    args.delete_claims |= args.helm.take_delete_claims();
+    args.delete_claims |= args.helm.take(DELETE_CLAIMS);
+    args.consent.trust_record |= args.helm.take(TRUST_RECORD);
     let args = &args;
     let DeployArgs {
         release,
@@ -149,7 +192,7 @@ async fn deploy(verb: &str, mut args: DeployArgs, ctx: &Context) -> anyhow::Resu
     {
         let program = Helm::find(ctx, None)?;
         let chart = [release.into(), path.into()];
-        check_claims(verb, args, (&program, ctx.namespace()), &chart, ctx).await?;
+        check_deployment(verb, args, (&program, ctx.namespace()), &chart, ctx).await?;
         let mut command = program.connected(ctx, ctx.namespace()).await?;
         let code = exit_code(command.arg(verb).args(chart).args(&helm.words)).await?;
         record(ctx, ctx.namespace(), release, helm).await;
@@ -172,7 +215,7 @@ async fn deploy(verb: &str, mut args: DeployArgs, ctx: &Context) -> anyhow::Resu
     let namespace = namespace.unwrap_or(ctx.namespace());
     let mut command = program.connected(ctx, namespace).await?;
     let unpacked = Unpacked::from_bundle(&bundle, chart)?;
-    check_claims(verb, args, (&program, namespace), &unpacked.args, ctx).await?;
+    check_deployment(verb, args, (&program, namespace), &unpacked.args, ctx).await?;
     if !helm.is_dry_run() {
         upload_images(ctx, &bundle, false).await?;
     }
@@ -204,14 +247,17 @@ async fn record(ctx: &Context, namespace: &str, release: &str, helm: &HelmArgs) 
     }
 }
 
-/// Refuses an upgrade that would delete a claim, by a dry run with the same words.
-async fn check_claims(
+/// Refuses an upgrade that goes beyond the rights of the last revision's author, or that would delete a claim, by a dry run with the same words.
+async fn check_deployment(
     verb: &str,
     args: &DeployArgs,
     (helm, namespace): (&Helm, &str),
     chart: &[OsString],
     ctx: &Context,
 ) -> anyhow::Result<()> {
+    if verb == "upgrade" {
+        authority::check_upgrade(ctx, args, (helm, namespace), chart).await?;
+    }
     if verb != "upgrade" || args.delete_claims || args.helm.is_dry_run() {
         return Ok(());
     }
@@ -248,7 +294,7 @@ async fn check_rollback(args: &RollbackArgs, ctx: &Context) -> anyhow::Result<()
 }
 
 /// Names the claims that go with a release. A failure of the check is a warning too: a damaged release must stay removable.
-async fn warn_of_claims(args: &ReleaseArgs, ctx: &Context) {
+async fn warn_of_claims(args: &ChangeArgs, ctx: &Context) {
     let namespace = args.helm.namespace().unwrap_or(ctx.namespace());
     let holders = async {
         let helm = Helm::find(ctx, None)?;

@@ -37,6 +37,8 @@ pub(super) struct ApplyArgs {
     timeout: TimeoutArgs,
     #[command(flatten)]
     prune: PruneArgs,
+    #[command(flatten)]
+    consent: crate::args::consent::ConsentArgs,
     /// Roll a cluster that fails back to its deployed release
     #[arg(long)]
     rollback_on_failure: bool,
@@ -65,6 +67,7 @@ pub(super) async fn run(args: &ApplyArgs, ctx: &Context) -> anyhow::Result<ExitC
             roll_back: args.rollback_on_failure,
             quiet: true,
             dry_run: false,
+            consent: args.consent.unattended(),
         },
         dry_run: args.dry_run.is_on(),
     };

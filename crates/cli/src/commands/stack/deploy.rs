@@ -18,7 +18,7 @@ use super::{
     target::{FileArgs, LocalProject, Locator, Names, Target, checked, deployed_services},
     upload,
 };
-use crate::args::{wait::WaitArgs, write::DryRunArgs};
+use crate::args::{consent::ConsentArgs, wait::WaitArgs, write::DryRunArgs};
 
 const DEFAULT_TIMEOUT: &str = "15m";
 
@@ -93,6 +93,8 @@ pub(super) struct DeployArgs {
     /// Give the nodes your `docker login` for the registries of the stack's images
     #[arg(long)]
     with_registry_auth: bool,
+    #[command(flatten)]
+    consent: ConsentArgs,
 }
 
 impl DeployArgs {
@@ -235,6 +237,8 @@ impl DeployArgs {
         }
         DeployOptions {
             skips_unchanged: false,
+            remembers_variables: self.values.is_none(),
+            consent: self.consent.consent(),
             prune: self.prune || self.remove_orphans,
             adopt: self.adopt,
             shares_paths: self.share_paths,

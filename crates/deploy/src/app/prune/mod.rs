@@ -1,5 +1,6 @@
 //! Deletes the objects and Helm releases that an application has had, and its last release has not.
 
+mod audit;
 mod children;
 mod obstacles;
 mod survey;
@@ -16,12 +17,15 @@ use skep_client::{
 use skep_proto::{DeleteRequest, Propagation};
 use tokio::time::Instant;
 
+pub(crate) use self::audit::audit_pruning;
 use self::{
+    audit::audit_deletions,
     obstacles::Needs,
     survey::{Dropped, PruneAction, Target, Wanted, survey},
 };
 use super::Record;
 use crate::{
+    authority::Audit,
     chart::helm::{Helm, capture},
     release::SiteValues,
 };
@@ -200,6 +204,7 @@ async fn prune_if(
     }
     record.check_is_last().await?;
     let mut dropped = survey(record, wanted, pruning).await?;
+    check_authority(record, &dropped, is_due).await?;
     let children = children::to_remove(dropped.iter().filter(|one| is_due(one)))?;
     if !children.is_empty() {
         // A child may be their operator.
@@ -213,6 +218,7 @@ async fn prune_if(
         record.refresh_others().await?;
         dropped = survey(record, wanted, pruning).await?;
         children::keep(&mut dropped, &kept);
+        check_authority(record, &dropped, is_due).await?;
     }
     delete_due(record.ctx, dropped.iter_mut(), is_due, print_line, &mut pruned).await?;
     for one in dropped.iter().filter(|_| !pruned.is_pending) {
@@ -224,6 +230,18 @@ async fn prune_if(
         update_list(record, &dropped).await?;
     }
     Ok(pruned)
+}
+
+/// The records may have changed while the command has waited.
+async fn check_authority(
+    record: &Record<'_>,
+    dropped: &[Dropped],
+    is_due: &dyn Fn(&Dropped) -> bool,
+) -> anyhow::Result<()> {
+    let due = Vec::from_iter(dropped.iter().filter(|one| is_due(one)));
+    let mut audit = Audit::new(record.ctx, record.consent);
+    Box::pin(audit_deletions(&mut audit, record, due)).await?;
+    audit.conclude(false).map(drop)
 }
 
 async fn delete_due(
@@ -324,7 +342,7 @@ impl Dropped {
                 let mut helm = Helm::find(ctx, None)?.connected(ctx, namespace).await?;
                 let removed = capture(helm.args(["uninstall", release])).await;
                 removed.with_context(|| format!("cannot uninstall the release {release}"))?;
-                SiteValues::of(namespace, release).write(ctx, &[]).await
+                SiteValues::of(namespace, release).delete(ctx).await
             }
         }
     }

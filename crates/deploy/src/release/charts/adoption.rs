@@ -27,7 +27,7 @@ const PREDECESSORS: [&str; 3] = ["argocd-controller", "fleetagent", "helm-contro
 
 impl ChartRelease {
     pub(super) fn adopts(&self) -> bool {
-        self.chart.settings.is_some()
+        self.chart.settings.is_some() && self.is_run_as_user()
     }
 
     /// Runs an installation or an upgrade. Helm checks the ownership before it changes an object or runs a hook.

@@ -1,17 +1,19 @@
 //! A chart of a release: its values, its objects, and its part of the plan.
 
 mod adoption;
+mod authority;
 mod upgrade;
 
 use std::collections::BTreeMap;
 
 use serde_json::Value;
-use skep_api::{ApplicationObject, yaml};
+use skep_api::{ApplicationObject, ApplicationSpec, yaml};
 use skep_client::{Header, discovery, documents::Document};
 use skep_deploy_bundle::{Bundle, Chart};
 use skep_deploy_render::object_name;
 use tokio::process::Command;
 
+pub(super) use self::authority::Operator;
 use super::{
     Reuse,
     definitions::{Definitions, is_older},
@@ -21,6 +23,7 @@ use super::{
 };
 use crate::{
     app::{self, Content},
+    authority::RecordRef,
     chart::{
         api_versions,
         claims::{DataHolders, Operation},
@@ -42,7 +45,10 @@ pub(super) struct ChartRelease {
     values: Vec<String>,
     /// True if these are from an earlier installation.
     are_remembered: bool,
+    /// The Secret that they were read from.
+    values_record: Option<RecordRef>,
     reuse: Reuse,
+    operator: Operator,
 }
 
 impl ChartRelease {
@@ -52,7 +58,7 @@ impl ChartRelease {
         (content, chart): (&Content, &Chart),
         bundle: Option<&Bundle>,
         forgets_values: bool,
-        reuse: Reuse,
+        (reuse, operator): (Reuse, Operator),
     ) -> anyhow::Result<Self> {
         let mut values = content.values.get(&chart.release).cloned().unwrap_or_default();
         let namespace = chart.namespace.as_deref().unwrap_or(ctx.namespace());
@@ -61,8 +67,11 @@ impl ChartRelease {
         let are_remembered = values.is_empty()
             && !forgets_values
             && !records(ctx, namespace, &chart.release).await?.is_empty();
-        if are_remembered {
-            values = SiteValues::of(namespace, &chart.release).read(ctx).await?;
+        let mut values_record = None;
+        if are_remembered
+            && let Some((texts, record)) = SiteValues::of(namespace, &chart.release).read(ctx).await?
+        {
+            (values, values_record) = (texts, Some(record));
         }
         let mut unpacked = Unpacked::new(chart, |name| content.file(name))?;
         for text in &values {
@@ -78,7 +87,9 @@ impl ChartRelease {
             unpacked,
             helm,
             values,
+            values_record,
             reuse,
+            operator,
         })
     }
 
@@ -92,18 +103,35 @@ impl ChartRelease {
         (!self.values.is_empty()).then(|| (self.chart.release.clone(), self.values.clone()))
     }
 
-    /// The objects that Helm has applied, if it runs this chart with these values; else those that it would apply.
-    pub(super) async fn documents(&self, session: &Session<'_>) -> anyhow::Result<Vec<Document>> {
-        let objects = match self.last_record(session).await? {
-            Some(record) if self.is_deployed(&record) => self.applied(session).await?,
-            record => self.preview(session, record.is_some()).await?,
+    /// The objects that Helm has applied with their record, if it runs this chart with these values; else those that it would apply.
+    pub(super) async fn documents(
+        &self,
+        session: &Session<'_>,
+    ) -> anyhow::Result<(Vec<Document>, Vec<RecordRef>)> {
+        let (objects, records) = match self.last_record(session).await? {
+            Some(record) if self.is_deployed(&record) => {
+                let last = Revision::last(session.ctx, &self.namespace, &self.chart.release).await?;
+                last.map(|last| (last.objects, vec![last.record]))
+                    .unwrap_or_default()
+            }
+            record => (self.preview(session, record.is_some()).await?, Vec::new()),
         };
-        revision::documents(session.ctx, &self.namespace, objects).await
+        Ok((
+            revision::documents(session.ctx, &self.namespace, objects).await?,
+            records,
+        ))
     }
 
     /// The objects of the last revision, for the application's list.
-    pub(super) async fn entries(&self, session: &Session<'_>) -> anyhow::Result<Vec<ApplicationObject>> {
-        app::entries(session.ctx, &self.name(), self.applied(session).await?).await
+    pub(super) async fn entries(
+        &self,
+        session: &Session<'_>,
+        listed: &ApplicationSpec,
+    ) -> anyhow::Result<Vec<ApplicationObject>> {
+        match Revision::last(session.ctx, &self.namespace, &self.chart.release).await? {
+            Some(last) => app::entries_of_revision(session.ctx, &self.name(), last, listed).await,
+            None => Ok(Vec::new()),
+        }
     }
 
     async fn applied(&self, session: &Session<'_>) -> anyhow::Result<Vec<Value>> {
@@ -211,7 +239,10 @@ impl ChartRelease {
         session: &Session<'_>,
         is_upgrade: bool,
     ) -> anyhow::Result<Vec<Value>> {
-        let mut command = self.helm(session).await?;
+        if matches!(self.operator, Operator::Nobody) {
+            return Ok(self.rendered.clone());
+        }
+        let mut command = self.helm_as_operator(session).await?;
         command.args(["template", "--dry-run=server"]);
         self.unpacked.add_to(&mut command, &self.helm).await?;
         // Helm 3 does not ask for them.
@@ -227,6 +258,18 @@ impl ChartRelease {
 
     async fn helm(&self, session: &Session<'_>) -> anyhow::Result<Command> {
         self.helm.connected(session.ctx, &self.namespace).await
+    }
+
+    /// For the commands that render the chart.
+    async fn helm_as_operator(&self, session: &Session<'_>) -> anyhow::Result<Command> {
+        match &self.operator {
+            Operator::User => self.helm(session).await,
+            Operator::Author(author) => {
+                let user = (Some(&author.username), &author.groups[..]);
+                self.helm.connected_as(session.ctx, &self.namespace, user).await
+            }
+            Operator::Nobody => anyhow::bail!("{} has changed meanwhile: repeat the command", self.title()),
+        }
     }
 
     /// In the order of revisions.

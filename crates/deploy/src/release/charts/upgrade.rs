@@ -10,6 +10,7 @@ use skep_image_registry::NamedImages;
 
 use super::ChartRelease;
 use crate::{
+    authority::{HelmVerb, check_helm, disown_last_revision},
     chart::{
         claims::{DataHolders, Operation},
         helm::{UNLIMITED, capture},
@@ -24,17 +25,24 @@ use crate::{
 
 impl ChartRelease {
     /// The site's values are remembered once they have worked.
-    pub(in crate::release) async fn deploy(&self, session: &Session<'_>) -> anyhow::Result<()> {
+    pub(in crate::release) async fn deploy(
+        &self,
+        session: &Session<'_>,
+        is_foreign: bool,
+    ) -> anyhow::Result<()> {
         // Again, as the chart may render differently now that the bundle's manifests are applied.
         self.check_claims(session).await?;
         self.undo_other_attempt(session).await?;
-        self.upgrade(session).await?;
+        // Only a Helm that has run as the record's author shows that the author may write in the chart's namespace.
+        if !self.upgrade(session).await? && !self.is_run_as_user() {
+            return Ok(());
+        }
         self.declare_images(session).await?;
         if self.are_remembered {
             return Ok(());
         }
         SiteValues::of(&self.namespace, &self.chart.release)
-            .write(session.ctx, &self.values)
+            .write(session.ctx, &self.values, is_foreign)
             .await
     }
 
@@ -93,6 +101,8 @@ impl ChartRelease {
                 .check_revision(ctx, &self.helm, u32::try_from(target.revision).ok())
                 .await?;
         }
+        let verb = HelmVerb::Rollback(u32::try_from(target.revision).ok());
+        let is_trusted = self.check_records(session, verb).await?;
         session.print_line(&format!(
             "taking back the unfinished revision {} of release {name}",
             last.revision
@@ -100,12 +110,16 @@ impl ChartRelease {
         let mut command = self.helm(session).await?;
         command.args(["rollback", "--no-hooks", name, &target.revision.to_string()]);
         let undone = capture(command.args(self.helm.overwriting(ctx, &self.namespace, name).await?)).await;
+        if !is_trusted {
+            disown_last_revision(ctx, &self.namespace, name).await?;
+        }
         undone
             .map(drop)
             .with_context(|| format!("cannot roll the release {name} back"))
     }
 
-    async fn upgrade(&self, session: &Session<'_>) -> anyhow::Result<()> {
+    /// False if Helm had nothing to do.
+    async fn upgrade(&self, session: &Session<'_>) -> anyhow::Result<bool> {
         let name = &self.chart.release;
         let last = self.last_record(session).await?;
         let is_first = last.as_ref().is_none_or(|record| !record.is_labelled);
@@ -115,7 +129,9 @@ impl ChartRelease {
                 // The user who deployed it may not have been allowed to create them.
                 let missing = self.definitions(session).await?.missing(session).await?;
                 let created = missing.apply(session, false).await?;
-                return session.print_line(format!("release {name} unchanged\n{created}").trim_end());
+                return session
+                    .print_line(format!("release {name} unchanged\n{created}").trim_end())
+                    .map(|()| false);
             }
             Some(record) if self.is_abandoned(&record) => {
                 self.delete(session, &record).await?;
@@ -123,6 +139,9 @@ impl ChartRelease {
             }
             Some(record) => record.revision + 1,
         };
+        if revision > 1 && self.is_run_as_user() {
+            self.check_records(session, HelmVerb::Upgrade(&[])).await?;
+        }
         session.print_line(&format!("deploying revision {revision} of release {name}"))?;
         if revision > 1 {
             self.definitions(session).await?.apply(session, false).await?;
@@ -131,7 +150,7 @@ impl ChartRelease {
             self.inherit(session).await?;
         }
         let timeout = Some(session.options.timeout).filter(|timeout| !timeout.is_zero());
-        let mut command = self.helm(session).await?;
+        let mut command = self.helm_as_operator(session).await?;
         command.args(["upgrade", "--install", "--reset-values"]);
         self.unpacked.add_to(&mut command, &self.helm).await?;
         if revision > 1 {
@@ -153,9 +172,17 @@ impl ChartRelease {
             command.args(["--wait", "--wait-for-jobs"]);
         }
         tokio::select! {
-            result = self.run_adopting(session, &mut command, revision > 1) => result.with_context(|| format!("cannot deploy the release {name}")),
+            result = self.run_adopting(session, &mut command, revision > 1) => result.map(|()| true).with_context(|| format!("cannot deploy the release {name}")),
             never = delays::report(session.ctx, &self.namespace) => match never {},
         }
+    }
+
+    /// False if Helm's records are by somebody who may do less than the user.
+    async fn check_records(&self, session: &Session<'_>, verb: HelmVerb<'_>) -> anyhow::Result<bool> {
+        let options = session.options;
+        let release = (self.namespace.as_str(), self.chart.release.as_str());
+        Ok(options.is_pull
+            || Box::pin(check_helm(session.ctx, release, verb, options.consent, false)).await?)
     }
 
     async fn delete(&self, session: &Session<'_>, record: &Record) -> anyhow::Result<()> {

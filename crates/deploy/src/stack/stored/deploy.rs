@@ -18,6 +18,7 @@ use super::{
 };
 use crate::{
     app::{Origin, StoredProject},
+    authority::Verdict,
     release::InstallOptions,
     stack::{
         DeployOptions, Pull, Survey,
@@ -42,6 +43,9 @@ pub(crate) async fn deploy_stored(
     let live = workloads(ctx, stack).await?;
     let mut survey = Survey::of_stored(ctx, stack, &project).await?;
     survey.scope.requires_images = true;
+    // Somebody else's files are converted as for their author.
+    let is_trusted = Verdict::of(ctx, &origin.records, &[]).await?.is_trusted();
+    survey.site.opens_localhost &= is_trusted;
     let options = Options {
         name: stack.to_owned(),
         always_pull: stored.always_pull,
@@ -60,6 +64,7 @@ pub(crate) async fn deploy_stored(
     continuity::check(ctx, &options.site, &live, &wanted)?;
     // The first path in the directory: the deployment notes that on the namespace, if the user may.
     if converted.mounts_directory
+        && is_trusted
         && !survey.site.is_restricted
         && survey.site.directory != options.site.directory
     {
@@ -73,6 +78,7 @@ pub(crate) async fn deploy_stored(
         dry_run: install.dry_run,
         wait: install.wait.then_some(install.timeout),
         roll_back: install.roll_back,
+        consent: install.consent(),
         ..DeployOptions::default()
     };
     if stored.pins_images {

@@ -67,7 +67,10 @@ async fn last_release(ctx: &Context, stack: &str) -> anyhow::Result<(Origin, Con
     };
     check_is_not_pulled(app)?;
     let content = Draft::read(ctx, app, None).await?.into_content();
-    Ok((Origin::next_of(app, ReleaseMethod::Stack, source), content))
+    Ok((
+        Origin::next_of(app, ReleaseMethod::Stack, source).with_records_of(&content),
+        content,
+    ))
 }
 
 /// Compose's default files, or else the only file with `services`.
