@@ -185,6 +185,7 @@ impl Server<'_> {
         if let (Some(home), Some(_)) = (self.home, &journal) {
             let runner = self.handles.monitor.runner.clone();
             let backups = Backups {
+                writer: self.handles.writer.clone(),
                 images: self.handles.images.clone(),
                 repositories: Default::default(),
                 streams: self.handles.streams.clone(),

@@ -125,6 +125,7 @@ impl Leader {
                 self.membership.identity.as_ref().map(|_| String::new()),
             )),
             runner.run(Backups {
+                writer: self.controllers.writer.clone(),
                 images: self.images.clone(),
                 repositories: Default::default(),
                 streams: self.streams.clone(),

@@ -1,8 +1,9 @@
 //! Which snapshots of a repository make up which backups.
 
+mod namespaces;
 mod retention;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use futures::{Stream, stream};
 use serde::Deserialize;
@@ -17,6 +18,13 @@ const OWN: &str = "skep";
 const COMPLETE: &str = "complete";
 const PARTIAL: &str = "partial";
 const DAMAGED: &str = "damaged";
+
+/// The tag of a partial backup that is complete for all namespaces but those in its tags [`LACKS`].
+const SCOPED: &str = "scoped";
+const LACKS: &str = "lacks=";
+
+/// With more failed namespaces, a backup counts as complete for none: the tags are one argument of restic.
+const LACKING_MAX: usize = 1000;
 
 /// The tags of a source's file, if its node has reported whether it has files.
 const FILES: &str = "content=files";
@@ -42,6 +50,10 @@ pub struct Backup {
     sources: BTreeMap<Source, Option<String>>,
     /// See [`Self::has_files`].
     contents: BTreeMap<Source, bool>,
+    /// See [`Self::lacking`].
+    lacking: Option<Vec<String>>,
+    /// See [`Self::borrowed`].
+    borrowed: Vec<(String, Backup)>,
 }
 
 /// The content of a backup's marker.
@@ -49,6 +61,8 @@ pub struct Backup {
 pub struct Outcome<'a> {
     /// Any error makes it partial.
     pub errors: &'a [String],
+    /// The namespaces that the errors concern; `None` if one concerns the whole backup.
+    pub failed: Option<&'a BTreeSet<String>>,
     /// See [`Backup::number`].
     pub number: u32,
     /// True if the check has found the repository damaged.
@@ -99,6 +113,7 @@ impl Repository {
         label: &Label,
         Outcome {
             errors,
+            failed,
             number,
             is_damaged,
         }: Outcome<'_>,
@@ -109,9 +124,13 @@ impl Repository {
             String::from_iter(lines.flat_map(|line| [line, "\n"])).into_bytes()
         )]);
         let number = format!("number={number}");
+        let failed = failed.filter(|failed| !errors.is_empty() && failed.len() <= LACKING_MAX);
+        let lacks = Vec::from_iter(failed.into_iter().flatten().map(|name| format!("{LACKS}{name}")));
         let tags = Vec::from_iter(
             [OWN, state, &number]
                 .into_iter()
+                .chain(failed.map(|_| SCOPED))
+                .chain(lacks.iter().map(String::as_str))
                 .chain(is_damaged.then_some(DAMAGED)),
         );
         self.save(&label.options("/result.txt", &tags.join(",")), content)
@@ -224,7 +243,12 @@ impl Backup {
             found.map(|one| (path, one.id.clone()))
         });
         if archive.is_none() {
-            self.is_complete = false;
+            if std::mem::take(&mut self.is_complete) {
+                self.lacking = Some(Vec::new());
+            }
+            if let Some(lacking) = &mut self.lacking {
+                lacking.push(source.namespace().to_owned());
+            }
             return;
         }
         self.files.extend(archive.into_iter().chain(listing));
@@ -278,9 +302,13 @@ fn backups(snapshots: &[Snapshot]) -> Vec<Backup> {
         let marker = group.iter().find(|one| one.is_marker())?;
         let whole = group.iter().filter(|one| !one.has_tag(REPAIRED));
         let files = whole.clone().filter_map(|one| Some((one.paths.first()?, *one)));
+        let is_whole = whole.clone().count() == group.len();
+        let lacks = marker.tags.iter().filter_map(|tag| tag.strip_prefix(LACKS));
         let mut backup = Backup {
+            lacking: (is_whole && marker.has_tag(SCOPED)).then(|| lacks.map(str::to_owned).collect()),
+            borrowed: Vec::new(),
             label: label.clone(),
-            is_complete: marker.has_tag(COMPLETE) && whole.clone().count() == group.len(),
+            is_complete: marker.has_tag(COMPLETE) && is_whole,
             number: marker.value("number=").and_then(|number| number.parse().ok()),
             is_damaged: marker.has_tag(DAMAGED),
             files: files

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use serde::Deserialize;
 use skep_api::{BackupRetention, Time};
 
-use super::{Backup, COMPLETE, OWN, Snapshot, backups};
-use crate::{Error, Label, Repository};
+use super::{Backup, COMPLETE, OWN, SCOPED, Snapshot, backups};
+use crate::{Error, Label, Repository, Source};
 
 /// The last good backup with some data that the next one lacks stays until it is this old.
 pub const DROPPED_KEPT_DAYS: i64 = 30;
@@ -29,23 +29,28 @@ impl Repository {
     /// # Errors
     /// restic's.
     pub async fn expire(&self, latest: &Label, retention: &BackupRetention, now: Time) -> Result<(), Error> {
-        let rules = retention
-            .rules()
-            .map(|(rule, count)| format!("--keep-{rule}={count}"));
-        let host = format!("--host={}", latest.cluster);
-        let tags = format!("--tag={OWN},{COMPLETE},schedule={}", latest.schedule);
-        let args = ["forget", "--dry-run", &host, &tags]
-            .into_iter()
-            .chain(rules.iter().map(String::as_str));
-        let args = Vec::from_iter(args);
-        let (groups, snapshots) = tokio::try_join!(self.json::<Vec<ForgetGroup>>(&args), self.snapshots())?;
-        let mut complete = backups(&snapshots);
-        complete.retain(|backup| backup.is_complete && backup.label.is_of_same_series(latest));
-        let mut kept = protected(&complete, retention.last.unsigned_abs() as usize, now);
-        let by_rules = groups
-            .into_iter()
-            .flat_map(|group| group.keep.unwrap_or_default());
-        kept.extend(by_rules.filter_map(|marker| marker.label()));
+        let (by_rules, snapshots) = tokio::try_join!(
+            self.kept_by_rules(latest, retention, &[COMPLETE]),
+            self.snapshots()
+        )?;
+        let mut series = backups(&snapshots);
+        series.retain(|backup| backup.label.is_of_same_series(latest));
+        let last = retention.last.unsigned_abs() as usize;
+        let complete = Vec::from_iter(series.iter().filter(|backup| backup.is_complete).cloned());
+        let mut kept = protected(&complete, last, now);
+        kept.extend(by_rules);
+        // These stay in addition: they never take the place of a complete one.
+        if series
+            .iter()
+            .any(|backup| !backup.is_complete && backup.is_useful())
+        {
+            let by_rules = self.kept_by_rules(latest, retention, &[COMPLETE, SCOPED]).await?;
+            let useful = series
+                .iter()
+                .filter(|backup| backup.is_useful() && by_rules.contains(&backup.label));
+            kept.extend(useful.map(|backup| backup.label.clone()));
+            kept.extend(protected_for_namespaces(&series, last, now));
+        }
         let expired = expired(&snapshots, latest, kept);
         let mut batches = expired.chunks(IDS_MAX).peekable();
         while let Some(ids) = batches.next() {
@@ -55,6 +60,50 @@ impl Repository {
         }
         Ok(())
     }
+
+    /// The backups that restic's rules keep among those whose marker has one of these tags.
+    async fn kept_by_rules(
+        &self,
+        latest: &Label,
+        retention: &BackupRetention,
+        states: &[&str],
+    ) -> Result<BTreeSet<Label>, Error> {
+        let mut options = Vec::from_iter(
+            retention
+                .rules()
+                .map(|(rule, count)| format!("--keep-{rule}={count}")),
+        );
+        options.push(format!("--host={}", latest.cluster));
+        options.extend(
+            states
+                .iter()
+                .map(|state| format!("--tag={OWN},{state},schedule={}", latest.schedule)),
+        );
+        let args = Vec::from_iter(
+            ["forget", "--dry-run"]
+                .into_iter()
+                .chain(options.iter().map(String::as_str)),
+        );
+        let groups: Vec<ForgetGroup> = self.json(&args).await?;
+        let markers = groups
+            .into_iter()
+            .flat_map(|group| group.keep.unwrap_or_default());
+        Ok(markers.filter_map(|marker| marker.label()).collect())
+    }
+}
+
+/// As [`protected`] for each namespace, among the backups of a series that are complete for it.
+pub(super) fn protected_for_namespaces(series: &[Backup], last: usize, now: Time) -> BTreeSet<Label> {
+    let namespaces = BTreeSet::from_iter(series.iter().flat_map(Backup::sources).map(Source::namespace));
+    let of_namespace = |namespace: &str| {
+        let complete = series.iter().filter(|backup| backup.is_complete_for(namespace));
+        protected(
+            &Vec::from_iter(complete.map(|backup| backup.narrowed(namespace))),
+            last.max(1),
+            now,
+        )
+    };
+    namespaces.into_iter().flat_map(of_namespace).collect()
 }
 
 /// The complete backups of a series that stay regardless of restic's policy, which goes by a clock that may have been set back.

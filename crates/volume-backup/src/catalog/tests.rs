@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use skep_api::ObjectKey;
 
 use super::{
-    retention::{expired, protected},
+    retention::{expired, protected, protected_for_namespaces},
     *,
 };
 
@@ -169,4 +169,59 @@ fn a_backup_that_covers_less_displaces_nothing_and_the_last_one_with_the_data_st
     assert_eq!(kept(3, "2026-01-03"), ["20260101", "20260102", "20260103"]);
     assert_eq!(kept(4, "2026-01-04"), ["20260102", "20260104"]);
     assert_eq!(kept(4, "2026-02-04"), ["20260104"]);
+}
+
+/// A backup with a claim in each of these namespaces, and a marker with these tags.
+fn of_namespaces(name: &str, namespaces: &[&str], marker: &[&str]) -> Vec<Snapshot> {
+    let mut all = with_changes(name, name, &[], marker);
+    for namespace in namespaces {
+        let mut file = with_changes(name, name, &["tar"], &[]).remove(0);
+        (file.id, file.paths) = (
+            format!("{name}.{namespace}"),
+            vec![format!("/{namespace}.db.tar")],
+        );
+        all.push(file);
+    }
+    all
+}
+
+/// `team` fails in 2, `bank` from 3 on; 7 is partial as release 1.0 writes it.
+fn with_failures() -> Vec<Backup> {
+    let mut all = of_namespaces("1", &["bank", "team"], &[COMPLETE]);
+    all.extend(of_namespaces("2", &["bank"], &[PARTIAL, SCOPED, "lacks=team"]));
+    for name in ["3", "4", "5", "6"] {
+        all.extend(of_namespaces(name, &["team"], &[PARTIAL, SCOPED, "lacks=bank"]));
+    }
+    all.extend(of_namespaces("7", &["bank", "team"], &[PARTIAL]));
+    backups(&all)
+}
+
+#[test]
+fn each_namespace_keeps_the_last_backup_that_is_complete_for_it() {
+    let all = with_failures();
+    let last = |namespace| {
+        &all.iter()
+            .rfind(|one| one.is_complete_for(namespace))
+            .unwrap()
+            .label
+            .name
+    };
+    assert_eq!([last("bank"), last("team")], ["2", "6"]);
+    let kept = protected_for_namespaces(&all, 1, "2026-01-01T00:00:00Z".parse().unwrap());
+    assert_eq!(
+        Vec::from_iter(kept.into_iter().map(|label| label.name)),
+        ["2", "6"]
+    );
+}
+
+#[test]
+fn a_site_takes_a_failed_namespace_from_an_older_backup() {
+    let all = with_failures();
+    let mut site = all[5].clone();
+    site.complete_from(&all[..5]);
+    assert_eq!(
+        [&site.files["/bank.db.tar"], &site.files["/team.db.tar"]],
+        ["2.bank", "6.team"]
+    );
+    assert_eq!(site.borrowed(), [("bank".to_owned(), all[1].clone())]);
 }

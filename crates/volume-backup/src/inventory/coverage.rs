@@ -19,6 +19,8 @@ pub struct Coverage {
     pub left_out: Vec<String>,
     /// The data that it asks for in vain. A backup without that must not displace those that have it.
     pub errors: Vec<String>,
+    /// The namespaces of that data, as names or as the schedule's patterns.
+    pub failed: BTreeSet<String>,
 }
 
 enum Decision {
@@ -48,7 +50,10 @@ impl Coverage {
             match decision {
                 Decision::Save => drop(coverage.sources.insert(source)),
                 Decision::LeaveOut(why) => coverage.left_out.push(format!("{source}: {why}")),
-                Decision::Fail(why) => coverage.errors.push(format!("{source}: {why}")),
+                Decision::Fail(why) => {
+                    coverage.errors.push(format!("{source}: {why}"));
+                    coverage.failed.insert(source.namespace().to_owned());
+                }
                 Decision::Skip => {}
             }
         }
@@ -65,6 +70,12 @@ impl Coverage {
                 self.errors.push(format!(
                     "spec.namespaces: there is no namespace {pattern}: correct or remove it"
                 ));
+                // Any namespace that is not selected may be the one that was meant.
+                let others = namespaces
+                    .iter()
+                    .filter(|name| !names::is_selected(&spec.namespaces, name));
+                self.failed
+                    .extend(others.map(ToString::to_string).chain([pattern.clone()]));
             }
         }
         for root in &spec.host_paths {

@@ -9,7 +9,8 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 
 use skep_api::{
-    Kind, Object, ObjectKey, ObjectMeta, PersistentVolume, PersistentVolumeClaim, Pod, PodSpec, Resource,
+    Kind, Object, ObjectKey, ObjectMeta, PersistentVolume, PersistentVolumeClaim, Pod,
+    PodSecurityConfiguration, PodSecurityConfigurationSpec, PodSpec, Resource, SecurityLevel,
     host_paths::is_within,
     stack::{DIRECTORY, HOME_VOLUME, STAYS_WITH},
 };
@@ -24,6 +25,8 @@ pub struct Inventory<'a> {
     pub claims: BTreeMap<ObjectKey, Claim<'a>>,
     /// Without sockets, devices and the system's paths.
     pub paths: BTreeMap<NodePath, PathUse>,
+    /// The workloads whose templates have added paths. Only their pods pass admission.
+    pub templates: Vec<&'a Object>,
     /// The sources of each pod that has a node and has not ended.
     uses: Vec<(&'a Pod, BTreeSet<Source>)>,
 }
@@ -40,7 +43,7 @@ pub struct Claim<'a> {
 }
 
 /// How workloads use a path.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PathUse {
     /// The homes of the services that stay with it; none for a plain `hostPath`.
     pub homes: BTreeSet<ObjectKey>,
@@ -50,7 +53,8 @@ pub struct PathUse {
 
 impl<'a> Inventory<'a> {
     /// The kinds that [`Self::of`] needs.
-    pub const KINDS: [Kind; 8] = [
+    pub const KINDS: [Kind; 9] = [
+        Kind::PodSecurityConfiguration,
         Kind::Namespace,
         Kind::PersistentVolumeClaim,
         Kind::PersistentVolume,
@@ -63,6 +67,16 @@ impl<'a> Inventory<'a> {
 
     /// A stopped service has its paths too. A namespace that is being deleted has no data.
     pub fn of(objects: &[&'a Object]) -> Self {
+        Self::distrusting(objects, |_| false)
+    }
+
+    /// As [`Self::of`], without the paths in the templates of the workloads whose pods would be refused.
+    pub fn distrusting(objects: &[&'a Object], is_refused: impl Fn(&Object) -> bool) -> Self {
+        let configuration = objects
+            .iter()
+            .copied()
+            .find_map(PodSecurityConfiguration::from_object);
+        let configuration = configuration.map(|one| &one.spec);
         let mut volumes = BTreeMap::new();
         let mut namespaces = BTreeMap::new();
         for object in objects.iter().copied() {
@@ -92,7 +106,8 @@ impl<'a> Inventory<'a> {
         let mut mounted = BTreeSet::new();
         for object in lasting {
             if let Some(namespace) = namespaces.get(&object.meta().namespace) {
-                inventory.add_workload(namespace, object, &mut mounted);
+                let is_trusted = admits_paths(configuration, namespace) && !is_refused(object);
+                inventory.add_workload(namespace, (object, is_trusted), &mut mounted);
             }
         }
         inventory.link_image_volumes();
@@ -171,11 +186,11 @@ impl<'a> Inventory<'a> {
         groups.into_values().collect()
     }
 
-    /// Adds the claims that its containers mount to `mounted`.
+    /// Adds the claims that its containers mount to `mounted`. A template could name any path, and so counts only if it `is_trusted`.
     fn add_workload(
         &mut self,
         namespace: &ObjectMeta,
-        object: &'a Object,
+        (object, is_trusted): (&'a Object, bool),
         mounted: &mut BTreeSet<ObjectKey>,
     ) {
         let pod = Pod::from_object(object);
@@ -204,15 +219,12 @@ impl<'a> Inventory<'a> {
             .filter(|name| !name.is_empty());
         if let Some(claim) = home.as_ref().and_then(|key| self.claims.get_mut(key)) {
             claim.is_home = true;
-            // Only pods are refused there, so a template could name any path.
-            let is_confined = namespace
-                .labels
-                .get("pod-security.kubernetes.io/enforce")
-                .is_some_and(|level| level != "privileged");
+            // A pod has passed admission.
+            let is_admitted = pod.is_some() || is_trusted;
             node = node.or(claim
                 .volume
                 .and_then(PersistentVolume::home)
-                .filter(|_| !is_confined));
+                .filter(|_| is_admitted));
         }
         let Some(node) = node else { return };
         let project = namespace
@@ -238,6 +250,8 @@ impl<'a> Inventory<'a> {
             used.homes.extend(home.clone().filter(|_| is_listed));
             sources.insert(Source::Path(path));
         }
+        self.templates
+            .extend((pod.is_none() && !sources.is_empty()).then_some(object));
         if let Some(pod) = pod.filter(|pod| !pod.is_terminal() && !pod.spec.node_name.is_empty()) {
             sources.extend(pod.claims().map(Source::Claim));
             self.uses.push((pod, sources));
@@ -277,6 +291,17 @@ impl<'a> Inventory<'a> {
                 .is_some_and(|owner| owner.kind == Pod::KIND.as_str());
             !is_ephemeral && (!meta.is_deleting() || used.contains(&Source::Claim(key.clone())))
         });
+    }
+}
+
+/// True if the Pod Security Standard that the namespace enforces allows a `hostPath`: by its exemption, its label, or the cluster's default.
+fn admits_paths(configuration: Option<&PodSecurityConfigurationSpec>, namespace: &ObjectMeta) -> bool {
+    if configuration.is_some_and(|spec| spec.exemptions.namespaces.contains(&namespace.name)) {
+        return true;
+    }
+    match namespace.labels.get("pod-security.kubernetes.io/enforce") {
+        Some(level) => level == "privileged",
+        None => configuration.is_none_or(|spec| spec.enforce == SecurityLevel::Privileged),
     }
 }
 

@@ -100,3 +100,37 @@ fn a_namespace_that_is_being_deleted_has_no_data() {
         assert_eq!(Inventory::of(&Vec::from_iter(&objects)).only_on("a").len(), count);
     }
 }
+
+#[test]
+fn a_template_names_paths_by_the_policy_that_is_in_effect() {
+    let paths = |label: Option<&str>, configuration: Value, is_refused: bool| {
+        let labels = label.map_or(
+            json!({}),
+            |level| json!({"pod-security.kubernetes.io/enforce": level}),
+        );
+        let template = json!({"metadata": {"annotations": {STAYS_WITH: "/shop"}}, "spec": pod_spec(&["web-home", "/shop"])});
+        let others = [
+            json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "shop", "labels": labels}}),
+            json!({"apiVersion": "skep.io/v1", "kind": "PodSecurityConfiguration", "metadata": {"name": "default"}, "spec": configuration}),
+            json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"namespace": "shop", "name": "web"}, "spec": {"template": template}}),
+        ];
+        let documents = claim("web-home").into_iter().chain(others);
+        let objects = Vec::from_iter(documents.map(|document| Object::from_value(document).unwrap()));
+        Inventory::distrusting(&Vec::from_iter(&objects), |_| is_refused)
+            .paths
+            .len()
+    };
+    let baseline = || json!({"enforce": "baseline"});
+    assert_eq!(paths(None, json!({}), false), 1);
+    assert_eq!(paths(None, json!({}), true), 0);
+    assert_eq!(paths(None, baseline(), false), 0);
+    assert_eq!(paths(Some("privileged"), baseline(), false), 1);
+    assert_eq!(
+        paths(
+            Some("baseline"),
+            json!({"exemptions": {"namespaces": ["shop"]}}),
+            false
+        ),
+        1
+    );
+}

@@ -464,3 +464,97 @@ fn a_server_that_is_killed_at_any_step_leaves_the_earlier_backups_whole() {
         "two backups of four files, their base and its listing"
     );
 }
+
+/// A pod with a claim, whose command before a backup fails while the file `refuse` exists.
+const LEDGER: &str = r"
+{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data, namespace: NAME}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}}
+---
+apiVersion: v1
+kind: Pod
+metadata: {name: db, namespace: NAME, annotations: {backup.skep.io/before: '[ ! -e /data/refuse ]'}}
+spec:
+  terminationGracePeriodSeconds: 0
+  containers: [{name: db, image: IMAGE, volumeMounts: [{name: data, mountPath: /data}]}]
+  volumes: [{name: data, persistentVolumeClaim: {claimName: data}}]
+";
+
+fn in_ledger(cluster: &Cluster, namespace: &str, script: &str) -> String {
+    cluster.ok(&words(&format!(
+        "wait -n {namespace} pod/db --for=condition=Ready --timeout=120s"
+    )));
+    cluster.ok(&["exec", "-n", namespace, "db", "--", "sh", "-c", script])
+}
+
+fn start_ledgers(cluster: &Cluster, namespaces: &[&str]) {
+    for namespace in namespaces {
+        cluster.ok(&["create", "namespace", namespace]);
+        cluster.apply(&LEDGER.replace("IMAGE", SLEEPER).replace("NAME", namespace));
+        in_ledger(cluster, namespace, "echo 1 >/data/rows");
+    }
+    let directory = cluster.path("repository");
+    fs::create_dir(&directory).unwrap();
+    schedule(cluster, directory.to_str().unwrap());
+}
+
+#[test]
+fn a_namespace_that_fails_costs_the_others_no_data() {
+    let cluster = Cluster::start();
+    let now = words("backup now nightly");
+    start_ledgers(&cluster, &["bank", "team"]);
+    cluster.ok(&now);
+    in_ledger(&cluster, "team", "echo 2 >/data/rows; echo >/data/refuse");
+    in_ledger(&cluster, "bank", "echo 2 >/data/rows");
+    assert_fails(&cluster.skep(&now), "claim team/data");
+
+    cluster.ok(&words("delete namespace bank team --wait"));
+    assert_contains(
+        &cluster.ok(&words("backup restore nightly -A")),
+        "2 claims filled",
+    );
+    assert_eq!(in_ledger(&cluster, "bank", "cat /data/rows"), "2\n");
+    assert_eq!(in_ledger(&cluster, "team", "cat /data/rows"), "1\n");
+    cluster.ok(&words("delete namespace bank --wait"));
+    cluster.ok(&words("backup restore nightly -n bank"));
+    assert_eq!(in_ledger(&cluster, "bank", "cat /data/rows"), "2\n");
+}
+
+/// Refuses the pods with a `hostPath`, unless an administrator creates them.
+const NO_PATHS: &str = r#"
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: {name: no-paths}
+spec:
+  matchConstraints: {resourceRules: [{operations: [CREATE], apiGroups: [""], apiVersions: [v1], resources: [pods]}]}
+  matchConditions: [{name: no-admin, expression: "!('system:masters' in request.userInfo.groups)"}]
+  validations: [{expression: "object.spec.volumes.all(v, !has(v.hostPath))", messageExpression: "'not for ' + request.userInfo.username"}]
+---
+{apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingAdmissionPolicyBinding, metadata: {name: no-paths}, spec: {policyName: no-paths, validationActions: [Deny]}}
+"#;
+
+#[test]
+fn a_path_that_a_policy_forbids_is_neither_saved_nor_mounted_for_a_workload() {
+    let cluster = Cluster::start();
+    let now = words("backup now nightly");
+    start_ledgers(&cluster, &["team"]);
+    cluster.ok(&words("delete pod db -n team"));
+    let path = cluster.path("ledger");
+    fs::create_dir(&path).unwrap();
+    let path = path.display();
+    cluster.apply(&format!(
+        "{{apiVersion: apps/v1, kind: Deployment, metadata: {{name: a, namespace: team}}, spec: {{replicas: 0, selector: {{matchLabels: {{app: a}}}}, \
+         template: {{metadata: {{labels: {{app: a}}, annotations: {{skep.io/stays-with: '{path}'}}}}, spec: {{\
+         containers: [{{name: a, image: {SLEEPER}, volumeMounts: [{{name: p, mountPath: /p}}]}}], \
+         volumes: [{{name: home, persistentVolumeClaim: {{claimName: data}}}}, {{name: p, hostPath: {{path: '{path}'}}}}]}}}}}}}}"
+    ));
+    cluster.ok(&now);
+    assert_eq!(last_success(&cluster)["paths"], 1);
+
+    cluster.apply(NO_PATHS);
+    cluster.ok(&now);
+    let last = last_success(&cluster);
+    let refusal = "not for system:serviceaccount:kube-system:replicaset-controller";
+    assert_eq!(last["paths"].as_i64().unwrap_or(0), 0);
+    assert_contains(&last["leftOut"].to_string(), refusal);
+    cluster.ok(&words("scale deployment a -n team --replicas=1"));
+    shows(&cluster, &words("get replicasets -n team -o yaml"), refusal);
+}

@@ -5,11 +5,12 @@ use std::collections::BTreeSet;
 use anyhow::{Context as _, ensure};
 use skep_client::Context;
 use skep_proto::InfoRequest;
-use skep_volume_backup::Backup;
+use skep_volume_backup::{Backup, Source};
 
 use super::Options;
 
-/// The backup of this name, or the last good one; for one claim or path, the last good one that has it. This cluster's own come first.
+/// The backup of this name, or the last one that is complete for the namespace; for one claim or path, the last such one that has it.
+/// For the site, each namespace comes from the last one that is complete for it. This cluster's own come first.
 ///
 /// # Errors
 /// As [`latest`].
@@ -36,28 +37,55 @@ pub async fn choose(
             "no backup has that claim or path: --dry-run without --claim and --path lists those of a backup"
         );
     }
-    let backup = latest(&backups, name, &cluster)?;
+    let backup = match &options.namespace {
+        Some(namespace) => last_of(&backups, name, &cluster, |backup| {
+            backup.is_complete_for(namespace)
+        })?,
+        None => latest(&backups, name, &cluster)?,
+    };
     if backup.label.cluster != cluster {
         ctx.note(format_args!(
             "backup {} is of another cluster, {}",
             backup.label.name, backup.label.cluster
         ));
     }
-    if name.is_none() {
-        warn_of_other_data(ctx, &backups, backup, options);
+    let mut chosen = backup.clone();
+    if name.is_some() {
+        return Ok(chosen);
     }
-    Ok(backup.clone())
+    if options.namespace.is_none() {
+        let earlier = backups.iter().take_while(|other| other.label != backup.label);
+        let earlier = earlier.filter(|other| other.label.is_of_same_series(&backup.label));
+        chosen.complete_from(&Vec::from_iter(earlier.cloned()));
+    }
+    for (namespace, older) in chosen.borrowed() {
+        ctx.warn(format_args!(
+            "backup {} lacks data of {namespace}: that namespace comes from backup {}",
+            backup.label.name, older.label.name
+        ));
+    }
+    warn_of_other_data(ctx, &backups, &chosen, options);
+    Ok(chosen)
 }
 
-/// The backup of this name, or the last good one: that of the `preferred` cluster, if it has any.
+/// The backup of this name, or the last one that is complete for any namespace with data: that of the `preferred` cluster, if it has any.
 ///
 /// # Errors
 /// If there is none, or those of several other clusters: the latest may be another site's.
 pub fn latest<'a>(backups: &'a [Backup], name: Option<&str>, preferred: &str) -> anyhow::Result<&'a Backup> {
+    last_of(backups, name, preferred, Backup::is_useful)
+}
+
+fn last_of<'a>(
+    backups: &'a [Backup],
+    name: Option<&str>,
+    preferred: &str,
+    is_good: impl Fn(&Backup) -> bool,
+) -> anyhow::Result<&'a Backup> {
     let mut backups = Vec::from_iter(
         backups
             .iter()
-            .filter(|backup| name.map_or(backup.is_complete, |name| backup.label.name == name)),
+            .filter(|backup| name.map_or_else(|| is_good(backup), |name| backup.label.name == name)),
     );
     if backups.iter().any(|backup| backup.label.cluster == preferred) {
         backups.retain(|backup| backup.label.cluster == preferred);
@@ -90,8 +118,10 @@ fn warn_of_other_data(ctx: &Context, backups: &[Backup], chosen: &Backup, option
         ));
     }
     let mut named = BTreeSet::new();
-    for other in series().filter(|other| other.is_complete) {
-        for source in other.beyond(chosen).filter(|source| options.covers(source)) {
+    for other in series() {
+        let is_missed =
+            |source: &&Source| options.covers(source) && other.is_complete_for(source.namespace());
+        for source in other.beyond(chosen).filter(is_missed) {
             if named.len() < SHOWN_MAX && named.insert(source) {
                 ctx.warn(format_args!(
                     "this backup has no files of {source}; the last one with some is {}",

@@ -30,7 +30,7 @@ use skep_proto::ExistingFiles;
 use skep_volume_backup::{
     Backup, Part, Repository, Source,
     inventory::Inventory,
-    objects::{Stage, deleted_namespaces, own_kind, undelete},
+    objects::{Stage, belongs_to, deleted_namespaces, own_kind, undelete},
 };
 
 pub use self::{
@@ -241,7 +241,18 @@ impl Restore<'_> {
         Ok(file.context("the backup has lost a file")?.err_into())
     }
 
+    /// A namespace whose data comes from an older backup has the objects of that one.
     async fn saved_objects(self) -> anyhow::Result<Vec<Value>> {
+        let mut saved = self.own_objects().await?;
+        for (namespace, backup) in self.backup.borrowed() {
+            let older = Restore { backup, ..self }.own_objects().await?;
+            saved.retain(|object| !belongs_to(object, namespace));
+            saved.extend(older.into_iter().filter(|object| belongs_to(object, namespace)));
+        }
+        Ok(saved)
+    }
+
+    async fn own_objects(self) -> anyhow::Result<Vec<Value>> {
         let text = self.read(&Part::Objects)?.try_concat().await?;
         let documents = serde_json::Deserializer::from_slice(&text).into_iter();
         documents

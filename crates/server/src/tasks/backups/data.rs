@@ -22,7 +22,7 @@ use tonic::{Code, Status};
 
 use super::{
     hooks::{self, message},
-    plan::ConsistencyGroup,
+    plan::{ConsistencyGroup, LastGood},
     transfer::{Base, Member, Outputs, file, inputs, next, start},
     writer::Writer,
 };
@@ -43,7 +43,7 @@ pub(super) struct Saver<'a> {
     pub writer: &'a Writer<'a>,
     /// The backup before this one.
     pub previous: Option<&'a Backup>,
-    pub last_good: Option<&'a Backup>,
+    pub last_good: &'a LastGood<'a>,
     pub full_every_days: Option<i32>,
 }
 
@@ -53,10 +53,21 @@ pub(super) struct Tally {
     pub left_out: Vec<String>,
     pub dropped: Vec<String>,
     pub errors: Vec<String>,
+    /// The namespaces that the errors concern.
+    pub failed: BTreeSet<String>,
 }
 
 impl Saver<'_> {
     pub(super) async fn save(&self, group: &ConsistencyGroup, tally: &mut Tally) {
+        let before = tally.errors.len();
+        self.save_members(group, tally).await;
+        if tally.errors.len() > before {
+            let namespaces = group.sources.iter().map(|source| source.namespace().to_owned());
+            tally.failed.extend(namespaces);
+        }
+    }
+
+    async fn save_members(&self, group: &ConsistencyGroup, tally: &mut Tally) {
         let mut by_node: BTreeMap<String, Vec<Member>> = BTreeMap::new();
         for source in &group.sources {
             match self.prepare(source, tally).await {
@@ -98,6 +109,7 @@ impl Saver<'_> {
         let node = streams::volume_node(&self.streams.replica.view(), &start(source, ArchiveForm::Whole))
             .map_err(message)?;
         let is_path = matches!(source, Source::Path(_));
+        let last_good = self.last_good.of(source.namespace());
         let mut has_files = None;
         if self.format_of(&node) >= NODE_DATA_SINCE {
             let inspect = VolumeStart {
@@ -112,11 +124,9 @@ impl Saver<'_> {
             has_files = Some(found.content() == VolumeContent::Files);
             match found.content() {
                 VolumeContent::Empty
-                    if self
-                        .last_good
-                        .is_some_and(|before| before.has_files(source) == Some(true)) =>
+                    if last_good.is_some_and(|before| before.has_files(source) == Some(true)) =>
                 {
-                    if is_path && self.is_new_machine(&node) {
+                    if is_path && self.is_new_machine(&node, last_good) {
                         return Err(
                             "it is empty on a new machine: `skep backup restore` brings its files back"
                                 .to_owned(),
@@ -127,7 +137,7 @@ impl Saver<'_> {
                         .push(format!("the files of {source}, which is empty now"));
                 }
                 VolumeContent::Files | VolumeContent::Empty => {}
-                _ if !is_path || self.last_good.is_some_and(|backup| backup.has(source)) => {
+                _ if !is_path || last_good.is_some_and(|backup| backup.has(source)) => {
                     return Err("the data is missing: `skep backup restore` brings it back".to_owned());
                 }
                 VolumeContent::Missing | VolumeContent::Special => {
@@ -293,12 +303,12 @@ impl Saver<'_> {
     }
 
     /// True if the node has joined since the last good backup, or the cluster was restored from that.
-    fn is_new_machine(&self, node: &str) -> bool {
+    fn is_new_machine(&self, node: &str, last_good: Option<&Backup>) -> bool {
         let state = self.streams.replica.view();
         let joined = state
             .get::<Node>(&ObjectKey::cluster(node))
             .and_then(|node| node.metadata.creation_timestamp);
-        self.last_good.is_some_and(|before| {
+        last_good.is_some_and(|before| {
             !before.label.is_of_same_series(self.writer.label)
                 || joined.is_some_and(|time| Label::name_at(time) > before.label.name)
         })

@@ -7,6 +7,7 @@ mod plan;
 pub(crate) mod probe;
 mod repository;
 mod run;
+mod templates;
 mod transfer;
 mod writer;
 
@@ -25,7 +26,9 @@ use super::{
     queue::{KeyedQueue, Requeue, WakeFilter},
     runner::{Runner, Task},
 };
-use crate::{clock::now, failure::Failure, images::Images, replica::Replica, streams::Streams};
+use crate::{
+    clock::now, failure::Failure, images::Images, replica::Replica, streams::Streams, write::Writer,
+};
 
 /// How often a schedule checks whether another one is done with its repository.
 const BUSY_INTERVAL: Duration = Duration::from_secs(2);
@@ -34,6 +37,8 @@ const BUSY_INTERVAL: Duration = Duration::from_secs(2);
 pub(crate) struct Backups {
     pub streams: Arc<Streams>,
     pub images: Arc<Images>,
+    /// Tries the pods of templates.
+    pub writer: Arc<Writer>,
     /// The repositories with a backup under way, whose check needs them alone.
     pub repositories: Mutex<BTreeMap<String, Weak<()>>>,
     /// Empty on the leader; `None` in a cluster of one machine, which takes all schedules.
@@ -119,7 +124,7 @@ impl Task for Backups {
         };
         // A cluster that cannot record a backup would make one after the other.
         write_status(replica, &schedule, |status| set_progress(status, "beginning")).await?;
-        let run = Run::new(&self.streams, &self.images, &schedule);
+        let run = Run::new(self, &schedule);
         let report = match self.check_server(&schedule) {
             Ok(()) => Box::pin(run.make()).await,
             Err(why) => run.refused(why),

@@ -1,11 +1,15 @@
 //! The sources that one backup saves, taken from the state at its start.
 
-use skep_api::{BackupScheduleSpec, Image, Namespace, ObjectKey, Resource};
+use std::collections::{BTreeMap, BTreeSet};
+
+use skep_api::{BackupScheduleSpec, Image, Namespace, ObjectKey, Resource, host_paths::is_within, names};
 use skep_state::State;
 use skep_volume_backup::{
     Backup, Source,
     inventory::{Coverage, Inventory},
 };
+
+use super::templates::Refusal;
 
 pub(super) struct Plan {
     pub groups: Vec<ConsistencyGroup>,
@@ -15,6 +19,16 @@ pub(super) struct Plan {
     /// The data of the last good backup that is gone, or no longer selected.
     pub dropped: Vec<String>,
     pub errors: Vec<String>,
+    /// The namespaces that the errors concern.
+    pub failed: BTreeSet<String>,
+}
+
+/// The last backup that is complete for each namespace.
+pub(super) struct LastGood<'a> {
+    /// The last one that is complete for all.
+    complete: Option<&'a Backup>,
+    /// The partial ones since then, the newest first.
+    later: Vec<&'a Backup>,
 }
 
 /// Data that is copied in one pause.
@@ -24,9 +38,49 @@ pub(super) struct ConsistencyGroup {
     pub pods: Vec<ObjectKey>,
 }
 
+impl<'a> LastGood<'a> {
+    /// `series` has the backups of this schedule and cluster, oldest first.
+    pub(super) fn new(complete: Option<&'a Backup>, series: &[&'a Backup]) -> Self {
+        let later = series.iter().rev().take_while(|backup| !backup.is_complete);
+        Self {
+            complete,
+            later: later.copied().collect(),
+        }
+    }
+
+    pub(super) fn of(&self, namespace: &str) -> Option<&'a Backup> {
+        let mut later = self.later.iter().copied();
+        later
+            .find(|backup| backup.is_complete_for(namespace))
+            .or(self.complete)
+    }
+
+    /// The data that each namespace has in its last good backup.
+    fn sources(&self) -> BTreeSet<&'a Source> {
+        let all = self
+            .later
+            .iter()
+            .copied()
+            .chain(self.complete)
+            .flat_map(Backup::sources);
+        all.filter(|source| {
+            self.of(source.namespace())
+                .is_some_and(|backup| backup.has(source))
+        })
+        .collect()
+    }
+}
+
 impl Plan {
-    pub(super) fn of(state: &State, spec: &BackupScheduleSpec, last_good: Option<&Backup>) -> Self {
-        let inventory = Inventory::of(&Vec::from_iter(state.all_objects().map(AsRef::as_ref)));
+    pub(super) fn of(
+        state: &State,
+        spec: &BackupScheduleSpec,
+        last_good: &LastGood<'_>,
+        refused: &BTreeMap<String, Refusal>,
+    ) -> Self {
+        let objects = Vec::from_iter(state.all_objects().map(AsRef::as_ref));
+        let inventory =
+            Inventory::distrusting(&objects, |workload| refused.contains_key(&workload.meta().uid));
         let namespaces = Vec::from_iter(
             state
                 .list::<Namespace>(None)
@@ -35,8 +89,33 @@ impl Plan {
         let Coverage {
             sources,
             mut left_out,
-            errors,
+            mut errors,
+            mut failed,
         } = Coverage::of(&inventory, spec, &namespaces);
+        for refusal in refused
+            .values()
+            .filter(|one| names::is_selected(&spec.namespaces, &one.namespace))
+        {
+            if refusal.is_final {
+                left_out.push(refusal.message.clone());
+            } else {
+                errors.push(refusal.message.clone());
+                failed.insert(refusal.namespace.clone());
+            }
+        }
+        let before = last_good.sources();
+        // An entry of `hostPaths` that no pod mounts is an error of the namespaces that had data there, or whose path it may misspell.
+        let is_unmounted = |root: &&String| !inventory.paths.keys().any(|own| is_within(&own.path, root));
+        for root in spec.host_paths.iter().filter(is_unmounted) {
+            let lost = before.iter().filter(|source| match source {
+                Source::Path(own) => {
+                    is_within(&own.path, root)
+                        || inventory.paths.contains_key(own) && !sources.contains(source)
+                }
+                Source::Claim(_) => false,
+            });
+            failed.extend(lost.map(|source| source.namespace().to_owned()));
+        }
         let kept = state.list::<Image>(None).filter(|image| image.spec.is_kept());
         let mut images = Vec::from_iter(kept.map(|image| image.spec.reference.clone()));
         if !spec.images && !images.is_empty() {
@@ -48,13 +127,13 @@ impl Plan {
         }
         // Earlier releases have saved the empty homes of stacks.
         let is_home = |source: &Source| matches!(source, Source::Claim(key) if inventory.claims.get(key).is_some_and(|claim| claim.is_home));
-        let before = last_good.into_iter().flat_map(Backup::sources);
         let mut dropped = Vec::from_iter(
             before
+                .into_iter()
                 .filter(|source| !sources.contains(source) && !is_home(source))
                 .map(Source::to_string),
         );
-        if images.is_empty() && last_good.is_some_and(Backup::has_images) {
+        if images.is_empty() && last_good.complete.is_some_and(Backup::has_images) {
             dropped.push("the images".to_owned());
         }
         let groups = inventory
@@ -70,6 +149,7 @@ impl Plan {
             left_out,
             dropped,
             errors,
+            failed,
         }
     }
 }

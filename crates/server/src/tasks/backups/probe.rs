@@ -33,6 +33,7 @@ async fn back_up(replica: &Arc<Replica>, scratch: &Path) -> Result<(), Box<dyn E
     Writer::new(&repository, &label).add_state(replica, state).await?;
     let outcome = Outcome {
         errors: &[],
+        failed: None,
         number: 1,
         is_damaged: false,
     };

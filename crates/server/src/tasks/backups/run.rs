@@ -1,15 +1,16 @@
 //! Makes one backup: the state, the data, the images, a check of the repository, the marker, and the removal of old backups.
 
-use std::{convert::Infallible, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, convert::Infallible, sync::Arc, time::Duration};
 
 use skep_api::{BackupAttempt, BackupSchedule, Resource, Time};
 use skep_state::State;
 use skep_volume_backup::{Backup, Label, Outcome, Repository, Source};
 
 use super::{
+    Backups,
     data::{Saver, Tally},
-    plan::Plan,
-    repository, set_progress, write_status,
+    plan::{LastGood, Plan},
+    repository, set_progress, templates, write_status,
     writer::Writer,
 };
 use crate::{blocking::long, clock::now, images::Images, replica::Replica, streams::Streams};
@@ -27,10 +28,13 @@ const SUPERVISION_INTERVAL: Duration = Duration::from_secs(1);
 pub(super) struct Run<'a> {
     streams: &'a Arc<Streams>,
     images: &'a Arc<Images>,
+    admission: &'a Arc<crate::write::Writer>,
     schedule: &'a BackupSchedule,
     label: Label,
     report: Report,
     errors: Vec<String>,
+    /// The namespaces that the errors concern; `None` if one concerns the whole backup.
+    failed: Option<BTreeSet<String>>,
 }
 
 /// The result of a run, for the schedule's status.
@@ -42,11 +46,8 @@ pub(super) struct Report {
 }
 
 impl<'a> Run<'a> {
-    pub(super) fn new(
-        streams: &'a Arc<Streams>,
-        images: &'a Arc<Images>,
-        schedule: &'a BackupSchedule,
-    ) -> Self {
+    pub(super) fn new(task: &'a Backups, schedule: &'a BackupSchedule) -> Self {
+        let Backups { streams, images, .. } = task;
         let time = now();
         let attempt = BackupAttempt {
             time: time.whole_secs(),
@@ -58,6 +59,7 @@ impl<'a> Run<'a> {
         Self {
             streams,
             images,
+            admission: &task.writer,
             schedule,
             label: Label {
                 name: Label::name_at(time),
@@ -70,6 +72,7 @@ impl<'a> Run<'a> {
                 is_damaged: schedule.status.damaged,
             },
             errors: Vec::new(),
+            failed: None,
         }
     }
 
@@ -106,8 +109,8 @@ impl<'a> Run<'a> {
                 .iter()
                 .filter(|one| one.label.is_of_same_series(&self.label)),
         );
-        self.save(repository, series.last().copied(), self.last_good(&backups))
-            .await?;
+        let last_good = LastGood::new(self.last_good(&backups), &series);
+        self.save(repository, series.last().copied(), &last_good).await?;
         let number = series
             .iter()
             .filter_map(|one| one.number)
@@ -161,11 +164,12 @@ impl<'a> Run<'a> {
         &mut self,
         repository: &Repository,
         previous: Option<&Backup>,
-        last_good: Option<&Backup>,
+        last_good: &LastGood<'_>,
     ) -> Result<(), String> {
         let replica = &self.streams.replica;
         let state = State::clone(&replica.view());
-        let plan = long(|| Plan::of(&state, &self.schedule.spec, last_good));
+        let refused = templates::refused(self.admission, &state).await;
+        let plan = long(|| Plan::of(&state, &self.schedule.spec, last_good, &refused));
         let writer = Writer::new(repository, &self.label);
         let saver = Saver {
             streams: self.streams,
@@ -179,6 +183,7 @@ impl<'a> Run<'a> {
             left_out: plan.left_out,
             dropped: plan.dropped,
             errors: plan.errors,
+            failed: plan.failed,
         };
         self.progress("saving the cluster's state").await;
         let save_data = async {
@@ -202,6 +207,7 @@ impl<'a> Run<'a> {
         // No more than two of restic at a time: each holds the repository's index in memory. Neither is killed, or its lock would stay.
         let (state_saved, data_saved) = tokio::join!(writer.add_state(replica, state), save_data);
         state_saved.and(data_saved)?;
+        let of_namespaces = tally.errors.len();
         let mut images = 0;
         if !plan.images.is_empty() {
             self.progress(&format!("saving {} images", plan.images.len()))
@@ -226,6 +232,7 @@ impl<'a> Run<'a> {
         attempt.new_bytes = writer.total().new_bytes;
         attempt.left_out = shortened(tally.left_out, NAMES_SHOWN);
         attempt.dropped = shortened(tally.dropped, NAMES_SHOWN);
+        self.failed = (tally.errors.len() == of_namespaces).then_some(tally.failed);
         self.errors = tally.errors;
         Ok(())
     }
@@ -255,6 +262,7 @@ impl<'a> Run<'a> {
                 &self.label,
                 Outcome {
                     errors: &self.errors,
+                    failed: self.failed.as_ref().filter(|_| checked.is_ok()),
                     number,
                     is_damaged,
                 },

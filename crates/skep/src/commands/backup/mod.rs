@@ -196,6 +196,7 @@ fn entry(backup: &Backup, is_damaged: bool) -> Value {
         "cluster": backup.label.cluster,
         "claims": backup.sources().count(),
         "state": state(backup, is_damaged),
+        "incompleteFor": backup.lacking(),
         "createdAt": start_time(&backup.label.name),
     })
 }
