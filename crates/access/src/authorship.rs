@@ -9,13 +9,10 @@ use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
 use ring::hmac;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use skep_api::{ClusterRoleBinding, Kind, Object, ObjectKey, RoleBinding, Secret, Subject};
+use skep_api::{ClusterRoleBinding, Kind, Object, ObjectKey, RoleBinding, Secret, Subject, marks::AUTHOR};
 use skep_state::State;
 
 use crate::{Attributes, MASTERS, User, allows};
-
-/// Annotation of a record: its author and the seal, as JSON.
-pub const AUTHOR: &str = "skep.io/author";
 
 /// A client states this as [`AUTHOR`] if it passes on content that is not its own.
 const UNKNOWN: &str = "";

@@ -34,7 +34,7 @@ mod user;
 pub use admission::admit;
 pub use attributes::Attributes;
 pub use authority::{Record, limiting_authors};
-pub use authorship::{AUTHOR, author_of, is_release_secret};
+pub use authorship::{author_of, is_release_secret};
 pub use caller::{Caller, is_cluster_key};
 pub use constrained_impersonation::Constraint;
 pub use credential::{Credential, Source};

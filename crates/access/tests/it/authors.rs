@@ -1,8 +1,8 @@
 //! The authors of records, and whose rights limit a command on them.
 
 use serde_json::json;
-use skep_access::{AUTHOR, Caller, Record, User, admit, allows, author_of, limiting_authors};
-use skep_api::{Kind, Object};
+use skep_access::{Caller, Record, User, admit, allows, author_of, limiting_authors};
+use skep_api::{Kind, Object, marks::AUTHOR};
 use skep_state::State;
 
 use crate::{binding, in_shop, object, state, user};

@@ -244,6 +244,8 @@ marks! {
     LACKS_OWNERS = "backup.skep.io/lacks-owners", Annotation, ANY, Flag, Author, [Commands];
 
     // Applications
+    /// The user whose content a release's record has, with the servers' seal. A client may only state that the content is not its own.
+    AUTHOR = "skep.io/author", Annotation, &["Secret", "Application"], Json, Computed, [Servers];
     /// A new value has the source polled now.
     CHECK = "skep.io/check", Annotation, &["Application"], Text, Author, [Servers];
     /// A new value has the source's revision installed now, regardless of the window and of earlier attempts.

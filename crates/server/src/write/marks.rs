@@ -1,6 +1,6 @@
 //! Checks the marks that a write changes, by the rights of its author.
 
-use skep_access::{Attributes, User, allows};
+use skep_access::{Attributes, Caller, User, allows};
 use skep_admission::marks::{self, Rights};
 use skep_api::{Kind, Object, ObjectKey};
 use skep_state::State;
@@ -17,11 +17,16 @@ struct Author<'a> {
 /// Returns warnings for the author. `live` is `None` for a new object.
 pub(super) fn admit(
     state: &State,
-    user: &User,
+    caller: &Caller,
     live: Option<&Object>,
     new: &mut Object,
 ) -> Result<Vec<String>, Failure> {
+    // The template of a controller's pod has passed this step.
+    if caller.is_controller {
+        return Ok(Vec::new());
+    }
     let kind = new.kind();
+    let user = &*caller.user;
     marks::admit(&Author { state, user, kind }, live, new)
         .map_err(|causes| not_admitted(kind, new.key(), causes))
 }

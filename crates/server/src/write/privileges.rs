@@ -28,7 +28,7 @@ pub(super) fn check(
         .filter_map(|address| address.rsplit(':').next()?.parse().ok())
         .collect();
     let request = Request {
-        is_administrator: is_administrator(state, &caller.user, kind),
+        is_administrator: caller.is_controller || is_administrator(state, &caller.user, kind),
         api_ports: &api_ports,
     };
     privileges::check(state, request, live, new).map_err(|causes| not_admitted(kind, new.key(), causes))

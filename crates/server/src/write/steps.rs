@@ -97,7 +97,7 @@ impl<'a> Admission<'a> {
         let writer = self.writer;
         let caller = self.caller;
         match step {
-            ServerStep::Marks => return marks::admit(state, &caller.user, live, new),
+            ServerStep::Marks => return marks::admit(state, caller, live, new),
             ServerStep::MutatingAdmissionWebhook => return self.mutate(new).await,
             ServerStep::ManagedFields => new.meta_mut().managed_fields = std::mem::take(&mut self.managers),
             ServerStep::MutualTls => mutual_tls::check_namespace(state, new)

@@ -6,6 +6,7 @@ mod references;
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
+pub use skep_api::marks::AUTHOR;
 use skep_api::{
     BackupSchedule, CustomResourceDefinition, Exposure, FromValue, Service, rollout::CONFIG_VERSIONS,
     well_known,
@@ -35,8 +36,6 @@ const TRANSIENT: [&str; 14] = [
 /// The field manager of a restored object until it has its own ones back, by this run or a repeated one.
 pub const MANAGER: &str = "skep-restore";
 
-/// Annotation of a release's Secret, and of an Application: its author, which the server seals.
-pub const AUTHOR: &str = "skep.io/author";
 /// Stated as [`AUTHOR`]: the content is not the writer's own.
 pub const UNKNOWN_AUTHOR: &str = "";
 /// Stated as [`AUTHOR`] in an update: all of the content is the writer's own now.
