@@ -36,7 +36,8 @@ pub(super) async fn serve(tunnel: &mut Tunnel, task: PingTask) -> Result<(), Ref
     let (Some(pod), Some(network)) = (pod, PodNetwork::find(handles, uid).await?) else {
         return Err(Refusal::new("BadRequest", "the pod to ping from is not running"));
     };
-    let dns = timing(resolve(handles, &pod, &network, &task)).await;
+    let is_ipv6 = task.address.contains(':');
+    let dns = timing(resolve(handles, &pod, &network, &task.dns_name, is_ipv6)).await;
     let round_trip = timing(round_trip(&network, &task)).await;
     let response = PingResponse {
         task: Some(task),
@@ -95,12 +96,13 @@ async fn echo(network: &PodNetwork, target: SocketAddr) -> io::Result<Duration> 
     Ok(exchange(socket, target, &Echoes::request(id), is_reply).await?.0)
 }
 
-/// Queries the pod's first name server for an address of the target's family (RFC 1035, RFC 3596). An answer without one is `NotFound`.
+/// Queries the pod's first name server for an address of one family (RFC 1035, RFC 3596). An answer without one is `NotFound`.
 pub(super) async fn resolve(
     handles: &TunnelHandles,
     pod: &Pod,
     network: &PodNetwork,
-    task: &PingTask,
+    name: &str,
+    is_ipv6: bool,
 ) -> io::Result<Duration> {
     if !handles.config.connects_pods() {
         return Err(io::Error::other(
@@ -121,7 +123,7 @@ pub(super) async fn resolve(
     let server = *servers
         .first()
         .ok_or_else(|| io::Error::other("the pod has no name server"))?;
-    let query = dns_query(rand::random(), &task.dns_name, task.address.contains(':'));
+    let query = dns_query(rand::random(), name, is_ipv6);
     let socket = open(network, server, Type::DGRAM, Protocol::UDP)?;
     let (took, answer) = exchange(socket, server, &query, |packet| packet.starts_with(&query[..2])).await?;
     match answer[..] {

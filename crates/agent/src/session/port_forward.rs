@@ -71,9 +71,9 @@ impl PodNetwork {
         ))
     }
 
-    /// The pod's address; `None` unless the agent has given it a network of its own.
-    pub(super) fn own_address(&self) -> Option<IpAddr> {
-        self.address.filter(|_| self.namespace.is_some())
+    /// True if the agent has given the pod a network of its own.
+    pub(super) fn is_own(&self) -> bool {
+        self.namespace.is_some()
     }
 
     /// Opens a socket that belongs to the pod's network.

@@ -5,7 +5,6 @@ use std::{io, sync::Arc, time::Duration};
 use futures::StreamExt;
 use skep_agent_runtime::ExecSpec;
 use skep_api::{DnsPolicy, Pod, PodPhase, Service};
-use skep_proto::PingTask;
 use skep_upgrade::Finding;
 use tokio::time::timeout;
 
@@ -21,7 +20,7 @@ const EXEC_TIMEOUT: Duration = Duration::from_secs(10);
 /// No image has it. The engine goes all the way into the container to find that out, and nothing runs there.
 const MISSING_PROGRAM: &str = "/skep-upgrade-probe";
 
-/// Resolves the name of the API from within a pod.
+/// Resolves the name of the API from within a pod, to an address of either family.
 pub(crate) async fn dns(handles: &TunnelHandles) -> Finding {
     let has_cluster_dns = |pod: &Pod| {
         let policy = pod.spec.dns_policy;
@@ -77,10 +76,8 @@ async fn first_success<F: Future<Output = Finding>>(
 }
 
 async fn dns_in(handles: &TunnelHandles, pod: Arc<Pod>) -> Finding {
-    let Ok(Some(network)) = PodNetwork::find(handles, &pod.metadata.uid).await else {
-        return Finding::Unused;
-    };
-    let Some(address) = network.own_address() else {
+    let found = PodNetwork::find(handles, &pod.metadata.uid).await;
+    let Some(network) = found.ok().flatten().filter(PodNetwork::is_own) else {
         return Finding::Unused;
     };
     if let Err(why) = handles.network.netd.check_serves() {
@@ -88,16 +85,20 @@ async fn dns_in(handles: &TunnelHandles, pod: Arc<Pod>) -> Finding {
     }
     let api = Service::api_key();
     let (_, domain) = handles.network.names(&pod, &handles.machine.facts().resolv_conf);
-    let task = PingTask {
-        address: address.to_string(),
-        dns_name: format!("{}.{}.svc.{domain}", api.name, api.namespace),
-        ..PingTask::default()
-    };
+    let name = format!("{}.{}.svc.{domain}", api.name, api.namespace);
     let has_name = handles
         .network
         .with_facts(|facts| facts.get::<Service>(&api).is_some());
-    let failed = |why: &str| format!("{} in pod {}: {why}", task.dns_name, pod.metadata.key());
-    match timeout(DNS_TIMEOUT, resolve(handles, &pod, &network, &task)).await {
+    let resolving = async {
+        match resolve(handles, &pod, &network, &name, false).await {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                resolve(handles, &pod, &network, &name, true).await
+            }
+            resolved => resolved,
+        }
+    };
+    let failed = |why: &str| format!("{name} in pod {}: {why}", pod.metadata.key());
+    match timeout(DNS_TIMEOUT, resolving).await {
         Ok(Ok(_)) => Finding::Works,
         Ok(Err(error)) if error.kind() == io::ErrorKind::NotFound && has_name => {
             Finding::Broken(failed(&error.to_string()))
