@@ -1,6 +1,7 @@
-//! Programs and data directories of earlier releases, by format; stored in `tests/released`.
+//! Programs and data directories of earlier releases, by format or, from 1.0.0 on, by version; stored in `tests/released`.
 
 use std::{
+    fmt::Display,
     fs::File,
     path::{Path, PathBuf},
     process::{Command, Stdio},
@@ -8,16 +9,30 @@ use std::{
 
 use skep_sys::file::{self, Durability};
 
-use crate::skep_binary;
+use crate::{kubernetes::in_repository, skep_binary};
 
 /// The path of a release's file.
-pub fn file(format: u32, name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("released/{format}/{name}"))
+pub fn file(release: impl Display, name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("released/{release}/{name}"))
 }
 
 /// The path of the program under test.
 pub fn under_test() -> PathBuf {
     skep_binary()
+}
+
+/// The program of the last release: `SKEP_RELEASED`, or else a build of its commit, which takes minutes the first time.
+///
+/// # Panics
+/// If there is neither.
+pub fn last_program() -> PathBuf {
+    let mut script = Command::new(in_repository("scripts/released"));
+    let output = script
+        .stderr(Stdio::inherit())
+        .output()
+        .expect("bash is installed");
+    assert!(output.status.success(), "the last release's program is missing");
+    String::from_utf8_lossy(&output.stdout).trim_end().into()
 }
 
 /// The release's program, for x86-64.

@@ -4,28 +4,75 @@
 use std::{
     collections::BTreeMap,
     fs,
+    path::Path,
     process::{Command, Stdio},
     time::Duration,
 };
 
 use serde_json::Value;
-use skep_tests::{Clock, Host, SLEEPER, eventually, manifest, released, seconds_since_1970};
+use skep_tests::{
+    Background, Clock, Host, Outcome, SLEEPER, eventually, manifest, preloadable, released,
+    seconds_since_1970,
+};
 use tempfile::TempDir;
 
 use crate::recorded::{lost, name_of, opened, unpack};
 
 const SOON: Duration = Duration::from_secs(60);
 
-/// The certificates in the data of the first release are valid on this day, 2026-12-18.
-const DAY: i64 = 1_797_552_000;
+/// Days on which the certificates in the data of the first release and of 1.0.0 are valid.
+const DECEMBER_18_2026: i64 = 1_797_552_000;
+const JANUARY_5_2027: i64 = 1_799_107_200;
 
-/// Every stored object is found again with all of its fields.
 #[test]
-fn the_data_of_a_release_opens_whole() {
+fn the_data_of_the_first_release_opens_whole() {
+    assert!(objects_found_again("1", DECEMBER_18_2026) > 30);
+}
+
+#[test]
+fn the_data_of_1_0_0_opens_whole() {
+    assert_eq!(objects_found_again("1.0.0", JANUARY_5_2027), 75);
+}
+
+/// The agent has neither a network nor an engine, so all that it knows comes from its directory.
+#[test]
+fn an_agent_remembers_the_pods_of_1_0_0() {
     let dir = TempDir::new().expect("a directory");
-    unpack(1, dir.path());
+    unpack("1.0.0", dir.path());
     let clock = Clock::new(dir.path().join("clock"));
-    clock.set(DAY - seconds_since_1970());
+    clock.set(JANUARY_5_2027 - seconds_since_1970());
+    let mut agent = clock.command(Path::new("unshare"));
+    agent
+        .args(["--net", "--mount"])
+        .arg(preloadable(&released::under_test()))
+        .args(["agent", "--node-name", "released", "--pod-network", "engine"])
+        .arg(format!("--docker-host=unix://{}/no-engine", dir.path().display()))
+        .stdin(Stdio::null());
+    for (flag, name) in [
+        ("--data-dir", "data"),
+        ("--kubelet-dir", "kubelet"),
+        ("--pod-log-dir", "logs"),
+    ] {
+        agent.arg(flag).arg(dir.path().join(name));
+    }
+    let _agent = Background(agent.spawn().expect("util-linux is installed"));
+    let pods = eventually("the agent lists its pods", SOON, || {
+        let mut list = Command::new(released::under_test());
+        list.args(["agent", "pods", "--data-dir"])
+            .arg(dir.path().join("data"));
+        let listed = Outcome::from(list.output().expect("skep is built")).stdout;
+        (listed.matches(" 10.71.0.").count() == 7).then_some(listed)
+    });
+    let database = pods.lines().find(|line| line.contains("db-0"));
+    assert!(database.is_some_and(|line| line.ends_with("10.71.0.5")), "{pods}");
+}
+
+/// Starts a server on a release's data, with its clock on this day. Every stored object has to be there with all of its fields.
+fn objects_found_again(release: &str, day: i64) -> usize {
+    let dir = TempDir::new().expect("a directory");
+    unpack(release, dir.path());
+    let clock = Clock::new(dir.path().join("clock"));
+    clock.set(day - seconds_since_1970());
     let data = dir.path().join("data");
     let log = fs::File::create(dir.path().join("log")).expect("a log");
     let mut server = clock
@@ -61,7 +108,7 @@ fn the_data_of_a_release_opens_whole() {
     }));
     let mut faults = Vec::new();
     let mut found = 0;
-    let stored = fs::read(released::file(1, "objects-as-stored.json")).expect("what was stored");
+    let stored = fs::read(released::file(release, "objects-as-stored.json")).expect("what was stored");
     let stored: BTreeMap<String, Vec<Value>> = serde_json::from_slice(&stored).expect("lists");
     for (kind, objects) in stored.iter().filter(|_| ready.is_ok()) {
         let listed = query(&["get", kind, "-A", "-o", "json"]);
@@ -84,7 +131,7 @@ fn the_data_of_a_release_opens_whole() {
     server.wait().expect("its end");
     let log = fs::read_to_string(dir.path().join("log")).unwrap_or_default();
     assert!(ready.is_ok() && faults.is_empty(), "{faults:#?}\n{log}");
-    assert!(found > 30, "{found} objects");
+    found
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Opens the recorded data of a format, and compares its objects with those of then.
 
-use std::{fs, path::Path, process::Command};
+use std::{fmt::Display, fs, path::Path, process::Command};
 
 use serde_json::Value;
 use skep_tests::{Cluster, Engine, released};
@@ -38,10 +38,10 @@ pub(crate) fn opened(format: u32) -> Cluster {
     cluster
 }
 
-pub(crate) fn unpack(format: u32, into: &Path) {
+pub(crate) fn unpack(release: impl Display, into: &Path) {
     let unpacked = Command::new("tar")
         .arg("xzf")
-        .arg(released::file(format, "data.tar.gz"))
+        .arg(released::file(release, "data.tar.gz"))
         .arg("-C")
         .arg(into)
         .status();

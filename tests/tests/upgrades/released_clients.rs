@@ -1,18 +1,21 @@
 //! Backward compatibility with releases: their commands, flags and clients still work.
 #![cfg(target_arch = "x86_64")]
 
-use std::{collections::BTreeMap, fs, path::Path, process::Command};
+use std::{collections::BTreeMap, env, fmt, fs, path::Path, process::Command};
 
 use skep_tests::{Cluster, manifest, released};
 
+/// The words of each command, with its flags.
+type Commands = Vec<(Vec<String>, Vec<Flag>)>;
+
 /// Every command of the release with its flags, from its own help.
-fn commands(program: &Path, path: &[String], found: &mut Vec<(Vec<String>, Vec<Flag>)>) {
+fn commands(program: &Path, path: &[String], found: &mut Commands) {
     let help = Command::new(program).args(path).arg("--help").output();
     let help = String::from_utf8(help.expect("the release runs").stdout).expect("text");
     let mut flags = Vec::new();
     let mut inner = Vec::new();
     let mut section = "";
-    for line in help.lines() {
+    for line in help.lines().filter(|line| !line.is_empty()) {
         if !line.starts_with(' ') {
             section = line;
             continue;
@@ -20,19 +23,29 @@ fn commands(program: &Path, path: &[String], found: &mut Vec<(Vec<String>, Vec<F
         if section.starts_with("Example") {
             continue;
         }
-        if section.ends_with("ptions:") {
+        // Flags stand under any heading. Their descriptions are indented further.
+        if !line.starts_with("       ") {
             flags.extend(Flag::read(line));
         }
         let word = line.strip_prefix("  ").and_then(|line| line.split(' ').next());
         let is_list = section.ends_with("ommands:") || (path.is_empty() && !section.ends_with("ptions:"));
         if let Some(word) = word.filter(|word| is_list && !word.is_empty() && *word != "help") {
-            inner.push([path, &[word.to_owned()]].concat());
+            let names = [word].into_iter().chain(aliases(line));
+            inner.extend(names.map(|name| [path, &[name.to_owned()]].concat()));
         }
     }
     found.push((path.to_vec(), flags));
     for path in inner {
         commands(program, &path, found);
     }
+}
+
+/// From a line that ends with `[alias: list]` or `[aliases: remove, delete]`.
+fn aliases(line: &str) -> impl Iterator<Item = &str> {
+    let list = line
+        .split_once("[alias")
+        .and_then(|(_, rest)| rest.split_once(": ")?.1.strip_suffix(']'));
+    list.into_iter().flat_map(|list| list.split(", "))
 }
 
 #[derive(Debug, PartialEq)]
@@ -54,21 +67,66 @@ impl Flag {
             .filter(|word| word.starts_with('-'));
         Some(Self {
             names: words.map(str::to_owned).collect(),
-            takes_value: spelling.contains('<') && !spelling.contains("[="),
+            takes_value: spelling.contains('<') && !spelling.contains("[=<"),
         })
     }
+}
+
+/// As in `commands.txt`: `-n,--namespace=` takes a value.
+impl fmt::Display for Flag {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mark = if self.takes_value { "=" } else { "" };
+        write!(f, "{}{mark}", self.names.join(","))
+    }
+}
+
+/// The commands of a release whose program is not stored. `RECORD_COMMANDS=PROGRAM` writes them first.
+fn recorded(release: &str) -> Commands {
+    let path = released::file(release, "commands.txt");
+    if let Some(program) = env::var_os("RECORD_COMMANDS") {
+        let mut all = Vec::new();
+        commands(program.as_ref(), &[], &mut all);
+        let line = |(words, flags): &(Vec<String>, Vec<Flag>)| {
+            let words = words.iter().cloned().chain(flags.iter().map(Flag::to_string));
+            Vec::from_iter(["skep".to_owned()].into_iter().chain(words)).join(" ") + "\n"
+        };
+        fs::write(&path, String::from_iter(all.iter().map(line))).expect("a writable checkout");
+    }
+    let text = fs::read_to_string(path).expect("the release's commands");
+    let command = |line: &str| {
+        let (flags, words): (Vec<_>, Vec<_>) =
+            line.split(' ').skip(1).partition(|word| word.starts_with('-'));
+        let flags = flags.into_iter().map(|flag| Flag {
+            names: flag.trim_end_matches('=').split(',').map(str::to_owned).collect(),
+            takes_value: flag.ends_with('='),
+        });
+        (words.into_iter().map(str::to_owned).collect(), flags.collect())
+    };
+    text.lines().map(command).collect()
+}
+
+fn count_flags(all: &Commands) -> usize {
+    all.iter().map(|(_, flags)| flags.len()).sum()
 }
 
 #[test]
 fn every_command_and_flag_of_a_release_is_still_accepted() {
     let mut all = Vec::new();
     commands(&released::program(1), &[], &mut all);
-    let flags: usize = all.iter().map(|(_, flags)| flags.len()).sum();
+    assert!(all.len() > 70 && count_flags(&all) > 300, "{all:?}");
+    let mut of_1_0_0 = recorded("1.0.0");
     assert!(
-        all.len() > 70 && flags > 300,
-        "{} commands, {flags} flags",
-        all.len()
+        of_1_0_0.len() == 260 && count_flags(&of_1_0_0) > 3000,
+        "{of_1_0_0:?}"
     );
+    // Help hides this flag, but units have it, and a launcher passes it on to the next program.
+    for (_, flags) in of_1_0_0
+        .iter_mut()
+        .filter(|(words, _)| matches!(&*words.join(" "), "up" | "server" | "agent"))
+    {
+        flags.extend(Flag::read("--sealed-keys"));
+    }
+    all.extend(of_1_0_0);
     let today = released::under_test();
     let mut present = Vec::new();
     commands(&today, &[], &mut present);

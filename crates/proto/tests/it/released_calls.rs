@@ -8,26 +8,27 @@ use prost_types::{
 };
 use skep_proto::FILE_DESCRIPTOR_SET;
 
-/// The released formats, with their API in `released/N`.
-const RELEASED: [u32; 1] = [1];
+/// The directories in `released` with the API of a release, and the number of its RPCs. `1` is the first format.
+const RELEASED: [(&str, usize); 2] = [("1", 49), ("1.0.0", 104)];
 
 #[test]
 fn a_released_call_is_never_taken_back_or_changed() {
     let now = FileDescriptorSet::decode(FILE_DESCRIPTOR_SET).expect("what was compiled in");
     let now = promises(&now.file);
-    for format in RELEASED {
-        let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/released/{format}"));
+    for (release, calls) in RELEASED {
+        let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/released/{release}"));
         let files = std::fs::read_dir(directory.join("skep/v1")).expect("the API of the release");
         let files = files.map(|file| file.expect("a file").path());
         let released = protox::compile(files, [directory]).expect("it was compiled before");
         let released = promises(&released.file);
         assert!(released.len() > 300, "{} promises", released.len());
+        assert_eq!(released.keys().filter(|name| name.contains('/')).count(), calls);
         let broken: Vec<_> = released
             .iter()
             .filter(|(name, what)| now.get(*name) != Some(what))
             .map(|(name, what)| format!("{name}: {what}; now {:?}", now.get(name)))
             .collect();
-        assert!(broken.is_empty(), "format {format}: {broken:#?}");
+        assert!(broken.is_empty(), "release {release}: {broken:#?}");
     }
 }
 

@@ -264,8 +264,28 @@ fn a_path_that_is_empty_on_a_new_machine_displaces_no_backup() {
 
 #[test]
 fn a_backup_of_format_16_is_restored() {
+    restore_recorded("16");
+}
+
+#[test]
+fn a_backup_of_1_0_0_is_restored() {
+    let site = restore_recorded("1.0.0");
+    let password = site.ok(
+        1,
+        "skep get secret keys -n plant -o 'jsonpath={.data.password}' | base64 -d",
+    );
+    assert_eq!(password, "only-for-tests");
+    site.ok(1, "skep get -n plant pump/first httproute/web statefulset/db; skep get -n shop application/shop deployment/till");
+}
+
+/// Restores the last backup in a release's repository on a new machine, and checks the files of its claim.
+fn restore_recorded(release: &str) -> Site {
     let site = founded();
-    std::fs::copy(released::file(16, "backups.tar.gz"), site.shared("old.tar.gz")).unwrap();
+    std::fs::copy(
+        released::file(release, "backups.tar.gz"),
+        site.shared("old.tar.gz"),
+    )
+    .unwrap();
     site.ok(1, "tar -xf /mnt/old.tar.gz; RESTIC_PASSWORD=only-for-tests skep backup restore --repository /srv/backups -A");
     assert_contains(
         &site.ok(
@@ -274,6 +294,7 @@ fn a_backup_of_format_16_is_restored() {
         ),
         "kept",
     );
+    site
 }
 
 #[test]
