@@ -1,6 +1,6 @@
 """The slices of the soak."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import zip_longest
 
 from common import ROOT
@@ -25,6 +25,11 @@ class Slice:
 
 def tests(name: str, args: str, minutes: int, variables: str = "") -> Slice:
     return Slice(name, f"{variables} ./dev test {args}".strip(), minutes, f"./dev test --no-run {args}")
+
+
+def from_release(one: Slice) -> Slice:
+    """For tests that begin on the program of the last release."""
+    return replace(one, prepare=f"scripts/released && {one.prepare}")
 
 
 def shards(name: str, args: str, count: int, minutes: int) -> list[Slice]:
@@ -53,9 +58,9 @@ def proofs() -> list[Slice]:
     return [
         tests("extremes", "--test extremes", 4, "SKEP_EXTREME_SEEDS=$SEED..$((SEED + 150))"),
         tests("replication-model", "--test model", 5, "SKEP_MODEL_FAULTS=3"),
-        tests("site-lives", "--test operations --run-ignored only site::life", 10, "SKEP_SEED=$SEED SKEP_LIVES=2"),
+        from_release(tests("site-lives", "--test operations --run-ignored only site::life", 14, "SKEP_SEED=$SEED SKEP_LIVES=2")),
         tests("endurance", "--test operations --run-ignored only site::endurance", 11, "SKEP_MINUTES=10"),
-        tests("upgrade", "--test operations --run-ignored only site::upgrade", 5),
+        from_release(tests("upgrade", "--test operations --run-ignored only site::upgrade", 5)),
         tests("compose-days", "--test operations --run-ignored only site::stacks", 10, "SKEP_SEED=$SEED"),
         tests("dashboard-personas", "--test operations dashboard_operations --test-threads 2", 12, "PERSONAS=0,1,2,3"),
         tests("policy-pairs", "-p skep-net-kernel --run-ignored only", 6),

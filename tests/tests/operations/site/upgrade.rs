@@ -1,10 +1,9 @@
-//! `skep upgrade` of three machines under traffic, from the program that `SKEP_RELEASED` names or else from today's.
-//! The release needs `skep invite`.
+//! `skep upgrade` of three machines under traffic, from the last release.
 
-use std::{env, fs};
+use std::fs;
 
 use skep_api::format::NEWEST;
-use skep_tests::{Site, skep_binary};
+use skep_tests::{Site, released, skep_binary};
 
 use super::traffic::{self, MACHINES};
 
@@ -12,9 +11,7 @@ use super::traffic::{self, MACHINES};
 #[ignore = "copies the whole program to each machine: ./dev soak upgrade"]
 fn no_request_is_lost_and_no_container_restarts() {
     let mut site = Site::new();
-    if let Some(program) = env::var_os("SKEP_RELEASED") {
-        site.install(program.as_ref());
-    }
+    site.install(&released::last_program());
     fs::copy(skep_binary(), site.shared("next")).expect("room for a copy");
     traffic::start(&mut site, "");
     let containers = || MACHINES.map(|machine| site.ok(machine, "docker ps -q | sort"));

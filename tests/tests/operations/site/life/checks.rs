@@ -40,6 +40,7 @@ impl Life {
 
     /// Restores each backup that is listed as good on an empty machine, after the loss of all, and updates its applications.
     pub(super) fn check_backups(&mut self) {
+        self.follow_upgrade();
         let listed = self.run("skep backup ls --repository /mnt/backup").stdout;
         let good = listed
             .lines()

@@ -113,6 +113,7 @@ impl Life {
     }
 
     fn join(&mut self, number: u8, is_server: bool) -> bool {
+        self.follow_upgrade();
         let workstation = self.workstation();
         let has_joined = join(
             &mut self.site,

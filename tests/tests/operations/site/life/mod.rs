@@ -1,6 +1,7 @@
 //! The life of a site: a random sequence of operations on up to four machines, checked after each against the results that commands reported.
 //!
 //! `SKEP_SEED` repeats a life, `SKEP_BIN` runs it on another program, and `SKEP_SHRINK_MINUTES` bounds the search for a shorter one.
+//! `SKEP_RELEASED` names the released program on which half of the soak's lives begin.
 
 mod checks;
 mod machines;
@@ -11,14 +12,16 @@ mod versions;
 
 use std::{
     env,
+    path::{Path, PathBuf},
     time::{Duration, Instant},
 };
 
-use skep_tests::{SeededRng, Site};
+use skep_tests::{SeededRng, released};
 
 use self::{
     model::{Life, Violation},
     operations::{Operation, Step},
+    versions::{BY_COMMAND, BY_PACKAGE},
 };
 use super::apps::Flavour;
 
@@ -31,15 +34,18 @@ fn a_short_life_keeps_its_promises() {
 #[test]
 #[ignore = "a slice of the soak"]
 fn drawn_lives_keep_their_promises() {
-    let number = |name, default| env::var(name).map_or(default, |text| text.parse().expect("a number"));
+    let number = |name, default: u64| env::var(name).map_or(default, |text| text.parse().expect("a number"));
     let mut rng = SeededRng::new("lives", 2);
-    for _ in 0..number("SKEP_LIVES", 4) {
-        let steps = draw(&mut rng, 24);
-        let (violations, mut script) = live(&steps);
+    let program = released::last_program();
+    for index in 0..number("SKEP_LIVES", 4) {
+        let released = index.is_multiple_of(2).then_some(program.as_path());
+        let mut steps = draw(&mut rng, 24);
+        insert_upgrade(&mut rng, &mut steps);
+        let (violations, mut script) = live_from(released, &steps);
         let Some(first) = violations.first() else { continue };
         let deadline = Instant::now() + Duration::from_mins(number("SKEP_SHRINK_MINUTES", 10));
         shrink(steps, |fewer| {
-            let found = (Instant::now() < deadline).then(|| live(fewer));
+            let found = (Instant::now() < deadline).then(|| live_from(released, fewer));
             let same =
                 found.filter(|(violations, _)| violations.iter().any(|one| one.promise == first.promise));
             same.map(|(_, shorter)| script = shorter).is_some()
@@ -94,15 +100,18 @@ fn a_root_keeps_its_rows_through_renames_failures_and_restores() {
 #[test]
 fn recent_kinds_and_fields_outlast_upgrades_drains_and_restores() {
     use Operation as Op;
-    let site = Site::new();
+    let released = env::var_os("SKEP_RELEASED").map(PathBuf::from);
     let mut steps = vec![(Op::AddNode, [0, 0])];
-    if let Some(program) = env::var_os("SKEP_RELEASED") {
-        site.install(program.as_ref());
-        steps.extend([Op::Install, Op::Upgrade, Op::Remove].map(|operation| (operation, [0, 0])));
+    if released.is_some() {
+        steps.extend([
+            (Op::Install, [0, 0]),
+            (Op::Upgrade, [BY_COMMAND, 0]),
+            (Op::Remove, [0, 0]),
+        ]);
     }
     steps.extend([
         (Op::InstallRecentApi, [0, 0]),
-        (Op::Upgrade, [0, 0]),
+        (Op::Upgrade, [BY_PACKAGE, 0]),
         (Op::Move, [0, 1]),
         (Op::Drain, [1, 0]),
         (Op::BackUp, [0, 0]),
@@ -113,7 +122,7 @@ fn recent_kinds_and_fields_outlast_upgrades_drains_and_restores() {
         choices,
         killed_after: None,
     });
-    let (violations, script) = live_on(site, &Vec::from_iter(steps));
+    let (violations, script) = live_from(released.as_deref(), &Vec::from_iter(steps));
     assert!(violations.is_empty(), "{script}\n{violations:#?}");
 }
 
@@ -152,12 +161,24 @@ fn draw(rng: &mut SeededRng, count: usize) -> Vec<Step> {
     operations.into_iter().map(step).collect()
 }
 
-fn live(steps: &[Step]) -> (Vec<Violation>, String) {
-    live_on(Site::new(), steps)
+/// Puts a `skep upgrade` soon after the first backup, so that most of the life runs on the upgraded program.
+fn insert_upgrade(rng: &mut SeededRng, steps: &mut Vec<Step>) {
+    let first_backup = steps.iter().position(|step| step.operation == Operation::BackUp);
+    let place = first_backup.expect("a life has one") + 1 + rng.index(4);
+    let upgrade = Step {
+        operation: Operation::Upgrade,
+        choices: [BY_COMMAND, 0],
+        killed_after: steps[place].killed_after,
+    };
+    steps.insert(place, upgrade);
 }
 
-fn live_on(site: Site, steps: &[Step]) -> (Vec<Violation>, String) {
-    let mut life = Life::begin(site);
+fn live(steps: &[Step]) -> (Vec<Violation>, String) {
+    live_from(None, steps)
+}
+
+fn live_from(released: Option<&Path>, steps: &[Step]) -> (Vec<Violation>, String) {
+    let mut life = Life::begin(released);
     let mut takes_writes = true;
     for step in steps {
         life.site.note(&format!("{step:?}"));

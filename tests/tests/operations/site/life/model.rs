@@ -1,6 +1,6 @@
 //! The user's model of a site, built only from the results of commands.
 
-use std::{collections::BTreeMap, process::Command};
+use std::{collections::BTreeMap, path::Path, process::Command};
 
 use skep_tests::{Outcome, Site, kubernetes::in_repository};
 
@@ -22,9 +22,19 @@ pub(super) struct Life {
     pub commits: BTreeMap<String, Release>,
     /// True once a backup has reported damage.
     pub is_damaged: bool,
+    pub installed: Installed,
     /// Numbers rows, versions and applications.
     pub counter: u32,
     pub violations: Vec<Violation>,
+}
+
+/// The program on the machines' `PATH`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Installed {
+    Released,
+    /// `skep upgrade` has replaced the daemons. The command and the launcher are still the released ones.
+    ReleasedAndUpgraded,
+    UnderTest,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -77,7 +87,12 @@ pub(super) enum Promise {
 }
 
 impl Life {
-    pub(super) fn begin(site: Site) -> Self {
+    /// Begins on the released program, or else on the one under test.
+    pub(super) fn begin(released: Option<&Path>) -> Self {
+        let site = Site::new();
+        if let Some(program) = released {
+            site.install(program);
+        }
         let site = found(site);
         // An empty repository whose key has scrypt's N = 128. One made by `restic init` costs half a second at each run of restic.
         let repository = in_repository("tests/tests/operations/site/life/repository");
@@ -101,6 +116,7 @@ impl Life {
             backups: BTreeMap::new(),
             commits: BTreeMap::new(),
             is_damaged: false,
+            installed: released.map_or(Installed::UnderTest, |_| Installed::Released),
             counter: 0,
             violations: Vec::new(),
         }

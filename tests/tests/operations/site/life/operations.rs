@@ -101,7 +101,7 @@ impl Life {
         use Operation as Op;
         match step.operation {
             Op::Install | Op::InstallRecentApi => self.install(step),
-            Op::Upgrade => self.upgrade(),
+            Op::Upgrade => self.upgrade(step),
             Op::BackUp => self.back_up(step),
             Op::Damage => self.damage(step),
             Op::Restore => self.restore(step, None),

@@ -1,8 +1,13 @@
 //! Upgrades of skep, and the effects of the kinds and fields that recent versions of Kubernetes have brought.
 
+use std::fs;
+
 use skep_tests::released;
 
-use super::model::{AppState, Life, Promise};
+use super::{
+    model::{AppState, Installed, Life, Promise},
+    operations::Step,
+};
 use crate::site::apps::exec;
 
 const RESOLVE: &str = "busybox nslookup -type=a kubernetes.default.svc.cluster.local. >/dev/null";
@@ -10,9 +15,16 @@ const RESOLVE: &str = "busybox nslookup -type=a kubernetes.default.svc.cluster.l
 /// As a database, the application keeps its first password with its data.
 const KEEP_PASSWORD: &str = "[ -s /data/password ] || echo $password >/data/password; cat /data/password";
 
+/// The first choice of a step that upgrades by installing a package. Other steps mostly run `skep upgrade`.
+pub(super) const BY_PACKAGE: usize = 0;
+pub(super) const BY_COMMAND: usize = 1;
+
+/// The exit code of a command that the site has ended for its duration.
+const TIMED_OUT: i32 = 124;
+
 impl Life {
-    /// Restarts all machines' skep as the program under test, servers first. No container may restart, or lose its names.
-    pub(super) fn upgrade(&mut self) {
+    /// Brings all machines to the program under test. No container may restart or lose its names, and applications go on pulling.
+    pub(super) fn upgrade(&mut self, step: Step) {
         let observe = |name: &str| {
             exec(
                 name,
@@ -21,14 +33,11 @@ impl Life {
         };
         let serving = self.apps.iter().filter(|(_, app)| app.state == AppState::Serving);
         let starts = Vec::from_iter(serving.map(|(name, _)| (name.clone(), self.within(&observe(name)))));
-        self.site.install(&released::under_test());
-        let mut machines = Vec::from_iter(self.machines.clone());
-        machines.retain(|(_, machine)| machine.is_alive);
-        machines.sort_by_key(|(_, machine)| !machine.is_server);
-        for (number, _) in machines {
-            self.site.stop(number);
-            assert!(self.site.up(number, "skep up"), "m{number} does not start again");
-            self.check();
+        // `skep upgrade` would wait for a dead machine.
+        if step.choices[0] % 4 == BY_PACKAGE || self.machines.values().any(|machine| !machine.is_alive) {
+            self.upgrade_by_package();
+        } else {
+            self.upgrade_by_command(step);
         }
         for (name, before) in starts {
             let after = self.within(&observe(&name));
@@ -37,6 +46,70 @@ impl Life {
                     Promise::UpgradesKeepPods,
                     format!("{name} has run since tick {before:?}, and now since {after:?}"),
                 );
+            }
+            if self.apps.get(&name).is_some_and(|app| app.flavour.is_pulled()) {
+                self.expect_success(&self.run(&format!("skep app sync {name} -n {name}")));
+            }
+        }
+    }
+
+    /// The user sets up a new machine with the release that the cluster runs. All machines share their installed program.
+    pub(super) fn follow_upgrade(&mut self) {
+        if self.installed == Installed::ReleasedAndUpgraded {
+            self.install_package();
+        }
+    }
+
+    fn install_package(&mut self) {
+        self.site.install(&released::under_test());
+        self.installed = Installed::UnderTest;
+    }
+
+    /// Restarts each machine's skep, servers first.
+    fn upgrade_by_package(&mut self) {
+        self.install_package();
+        let mut machines = Vec::from_iter(self.machines.clone());
+        machines.retain(|(_, machine)| machine.is_alive);
+        machines.sort_by_key(|(_, machine)| !machine.is_server);
+        for (number, _) in machines {
+            self.site.stop(number);
+            assert!(self.site.up(number, "skep up"), "m{number} does not start again");
+            self.check();
+        }
+    }
+
+    fn upgrade_by_command(&mut self, step: Step) {
+        let build = self.next_number();
+        fs::copy(released::under_test(), self.site.shared("next")).expect("room for a copy");
+        // The further bytes make it another program than all before it.
+        self.site.ok(
+            self.workstation(),
+            &format!(
+                "echo {build} >>/mnt/next; rm -f skep.bundle
+                /mnt/next bundle create -o skep.bundle --program $(dpkg --print-architecture)=/mnt/next"
+            ),
+        );
+        let mut outcome = self.run_step(step, "skep upgrade skep.bundle --min-ready 2s");
+        for _ in 0..self.machines.len() {
+            if outcome.code == TIMED_OUT {
+                outcome = self.run("skep upgrade status --wait");
+            }
+        }
+        if outcome.code != 0 {
+            // An application that is unwell is no excuse.
+            return self.violate(Promise::CommandsWork, outcome.stdout + &outcome.stderr);
+        }
+        if self.installed == Installed::Released {
+            self.installed = Installed::ReleasedAndUpgraded;
+        }
+        for number in Vec::from_iter(self.machines.keys().copied()) {
+            if self
+                .site
+                .run(number, "cmp /mnt/next /var/lib/skep/programs/skep")
+                .code
+                != 0
+            {
+                self.violate(Promise::SuccessHasHappened, format!("m{number} is not upgraded"));
             }
         }
     }
