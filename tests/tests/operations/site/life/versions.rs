@@ -15,7 +15,7 @@ const RESOLVE: &str = "busybox nslookup -type=a kubernetes.default.svc.cluster.l
 /// As a database, the application keeps its first password with its data.
 const KEEP_PASSWORD: &str = "[ -s /data/password ] || echo $password >/data/password; cat /data/password";
 
-/// The first choice of a step that upgrades by installing a package. Other steps mostly run `skep upgrade`.
+/// First choices of a step: a multiple of four upgrades by installing a package, any other runs `skep upgrade`.
 pub(super) const BY_PACKAGE: usize = 0;
 pub(super) const BY_COMMAND: usize = 1;
 
@@ -34,7 +34,7 @@ impl Life {
         let serving = self.apps.iter().filter(|(_, app)| app.state == AppState::Serving);
         let starts = Vec::from_iter(serving.map(|(name, _)| (name.clone(), self.within(&observe(name)))));
         // `skep upgrade` would wait for a dead machine.
-        if step.choices[0] % 4 == BY_PACKAGE || self.machines.values().any(|machine| !machine.is_alive) {
+        if step.choices[0].is_multiple_of(4) || self.machines.values().any(|machine| !machine.is_alive) {
             self.upgrade_by_package();
         } else {
             self.upgrade_by_command(step);
