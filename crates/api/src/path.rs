@@ -2,6 +2,9 @@
 
 use std::fmt;
 
+/// A longer name or key is cut: each error below it repeats it.
+const SEGMENT_CHARS_MAX: usize = 512;
+
 /// A path in a document, as a linked list on the stack: it is formatted only when there is an error to report.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Path<'a> {
@@ -61,9 +64,9 @@ impl fmt::Display for Path<'_> {
         };
         match self.segment {
             Segment::Root => Ok(()),
-            Segment::Field(name) => write!(f, "{dot}{name}"),
+            Segment::Field(name) => write!(f, "{dot}{name:.SEGMENT_CHARS_MAX$}"),
             Segment::Index(index) => write!(f, "[{index}]"),
-            Segment::Key(key) => write!(f, "[{key}]"),
+            Segment::Key(key) => write!(f, "[{key:.SEGMENT_CHARS_MAX$}]"),
         }
     }
 }
@@ -79,5 +82,7 @@ mod tests {
         let limits = containers.index(1).field("limits").key("cpu").to_string();
         assert_eq!(limits, "spec.containers[1].limits[cpu]");
         assert_eq!(Path::ROOT.to_string(), "");
+        let long = "k".repeat(10_000);
+        assert_eq!(Path::ROOT.key(&long).to_string().len(), SEGMENT_CHARS_MAX + 2);
     }
 }

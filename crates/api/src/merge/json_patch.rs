@@ -9,6 +9,9 @@ const OPERATIONS_MAX: usize = 10_000;
 /// Copying a document into itself doubles its size: a few dozen such operations would exhaust the memory.
 const COPIED_BYTES_MAX: usize = 3 * 1024 * 1024;
 
+/// A mapping or a list counts as this many further bytes: in memory, a tiny one takes a hundred times its text.
+const COLLECTION_BYTES: usize = 32;
+
 /// As deep as the JSON parser goes. All code that handles a document recurses, even dropping it.
 const DEPTH_MAX: usize = 128;
 
@@ -166,11 +169,21 @@ impl Budget {
     }
 
     fn copy<'a>(&mut self, source: Option<&'a Value>) -> Result<Option<&'a Value>, String> {
-        self.copied_bytes += source.map_or(0, crate::value::json_bytes);
+        self.copied_bytes += source.map_or(0, |value| {
+            crate::value::json_bytes(value) + COLLECTION_BYTES * collections(value)
+        });
         if self.copied_bytes > COPIED_BYTES_MAX {
             return Err(format!("it copies more than {COPIED_BYTES_MAX} bytes: split it"));
         }
         Ok(source)
+    }
+}
+
+fn collections(value: &Value) -> usize {
+    match value {
+        Value::Object(fields) => 1 + fields.values().map(collections).sum::<usize>(),
+        Value::Array(items) => 1 + items.iter().map(collections).sum::<usize>(),
+        _ => 0,
     }
 }
 
@@ -204,6 +217,15 @@ mod tests {
             .map(|number| json!({ "op": "copy", "from": "/data", "path": format!("/data/c{number}") }))
             .collect();
         let refused = apply(&mut document, &Value::Array(bomb)).unwrap_err();
+        assert!(refused.contains("it copies more than"), "{refused}");
+    }
+
+    #[test]
+    fn tiny_mappings_are_copied_by_their_number() {
+        let mut document = json!({ "data": vec![json!({ "": 0 }); 1000] });
+        let copies =
+            (0..100).map(|number| json!({ "op": "copy", "from": "/data", "path": format!("/c{number}") }));
+        let refused = apply(&mut document, &copies.collect()).unwrap_err();
         assert!(refused.contains("it copies more than"), "{refused}");
     }
 

@@ -15,6 +15,9 @@ use self::{
     text::{suspicious_key, suspicious_line},
 };
 
+/// The longest `apiVersion` or `kind` that a list hands down. Each item gets a copy.
+const TYPE_BYTES_MAX: usize = 320;
+
 /// Why a text cannot be parsed as a list of documents.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("document {document}, line {line}, column {column}: {message}")]
@@ -207,12 +210,17 @@ fn flatten(value: Value, into: &mut Vec<Value>) {
     match (list, value) {
         (_, Value::Null) => {}
         (Some(kind), Value::Object(mut fields)) if fields.get("items").is_some_and(Value::is_array) => {
-            let version = fields.remove("apiVersion").filter(|_| !kind.is_empty());
+            let is_short = |text: &str| text.len() <= TYPE_BYTES_MAX;
+            let version = fields.remove("apiVersion").filter(|version| {
+                !kind.is_empty() && is_short(&kind) && version.as_str().is_some_and(is_short)
+            });
             let Some(Value::Array(items)) = fields.remove("items") else {
                 return;
             };
             for mut item in items {
-                if let (Some(version), Some(fields)) = (&version, item.as_object_mut()) {
+                if let (Some(version), Some(fields)) = (&version, item.as_object_mut())
+                    && !fields.is_empty()
+                {
                     fields.entry("apiVersion").or_insert_with(|| version.clone());
                     fields.entry("kind").or_insert_with(|| kind.clone().into());
                 }

@@ -227,3 +227,13 @@ proptest! {
         let _ = documents(&text);
     }
 }
+
+#[test]
+fn a_list_hands_no_long_type_down_to_its_items() {
+    let long = "a".repeat(10_000);
+    for (version, kind) in [(long.as_str(), "Pod"), ("v1", long.as_str())] {
+        let list = serde_json::json!({ "apiVersion": version, "kind": format!("{kind}List"), "items": [{ "a": 1 }] });
+        let items = skep_api::yaml::documents(&list.to_string()).unwrap();
+        assert_eq!(items, [serde_json::json!({ "a": 1 })]);
+    }
+}
