@@ -19,18 +19,26 @@ pub(super) enum Shape {
     Dense,
     /// As many values as fit, at the greatest depth.
     Deep,
-    /// One key of half the size, above many fields that each appear twice.
+    /// One key of half the size, above many fields. With the value 0, each of them appears twice.
     LongKey,
     /// A text, and as many aliases of it as the parser takes.
     Aliased,
+    /// A list with a long `apiVersion`, and many items that lack their own.
+    Listed,
 }
 
 impl Shape {
-    pub(super) const ALL: [Self; 4] = [Self::Dense, Self::Deep, Self::LongKey, Self::Aliased];
+    pub(super) const ALL: [Self; 5] = [
+        Self::Dense,
+        Self::Deep,
+        Self::LongKey,
+        Self::Aliased,
+        Self::Listed,
+    ];
 
     pub(super) fn media_type(self) -> &'static str {
         match self {
-            Self::Aliased => YAML,
+            Self::Aliased | Self::Listed => YAML,
             Self::Dense | Self::Deep | Self::LongKey => JSON,
         }
     }
@@ -47,12 +55,18 @@ impl Shape {
                 "}".repeat(DEPTH)
             ),
             Self::LongKey => {
-                let fields = (0..bytes / 28).map(|number| format!(r#""f{}":{digit},"#, number / 2));
+                let fields = (0..bytes / 28)
+                    .map(|number| format!(r#""f{}":{digit},"#, number >> u8::from(digit == 0)));
                 format!(
                     r#"{{"{}":{{{}"":0}}}}"#,
                     "k".repeat(bytes / 2),
                     String::from_iter(fields)
                 )
+            }
+            Self::Listed => {
+                let items = vec![json!({ "": digit }); bytes / 14];
+                return json!({ "apiVersion": "v".repeat(bytes / 2), "kind": "PodList", "items": items })
+                    .to_string();
             }
             Self::Aliased => {
                 let text = digit.to_string().repeat(bytes);
@@ -122,7 +136,7 @@ impl Shape {
             )
         };
         let extra = match self {
-            Self::Dense | Self::Aliased => list(&field(5, &field(1, &[]))),
+            Self::Dense | Self::Aliased | Self::Listed => list(&field(5, &field(1, &[]))),
             Self::Deep => (0..DEPTH).fold(list(&[]), |inner, _| field(5, &entry("a", &inner))),
             Self::LongKey => field(5, &entry(&"k".repeat(bytes / 2), &[])),
         };

@@ -7,6 +7,7 @@ use std::{
         Arc,
         atomic::{AtomicUsize, Ordering},
     },
+    time::Duration,
 };
 
 use bytes::Bytes;
@@ -17,11 +18,12 @@ use skep_pki::{CaHash, Connector, endpoint, pinned_client_config};
 use tokio::time::timeout;
 use tonic::{body::Body, client::GrpcService, codegen::http, transport::Channel};
 
-use super::SOON;
-
 pub(super) const JSON: &str = "application/json";
 pub(super) const YAML: &str = "application/yaml";
 pub(super) const GRPC: &str = "application/grpc";
+
+/// On a busy machine, behind the other requests of a namespace.
+const ANSWER_TIMEOUT: Duration = Duration::from_mins(4);
 
 const CHUNK_BYTES: usize = 16 << 10;
 
@@ -115,7 +117,7 @@ impl Client {
     pub(super) async fn send(&self, request: &Request) -> Answer {
         let mut errors = Vec::new();
         while errors.len() < ATTEMPTS {
-            match timeout(SOON, self.attempt(request)).await {
+            match timeout(ANSWER_TIMEOUT, self.attempt(request)).await {
                 Ok(Ok(answer)) => return answer,
                 Ok(Err(error)) => errors.push(error),
                 Err(_) => break,

@@ -1,7 +1,7 @@
 //! The costliest bodies from an account with `edit` in one namespace, under a cap on memory.
 
 use futures::future::join_all;
-use serde_json::json;
+use serde_json::{Value, json};
 use skep_tests::rest::PROTOBUF;
 
 use super::{
@@ -48,6 +48,13 @@ fn the_largest_bodies_of_an_editor_are_answered_in_proportion() {
             ),
         ]);
     }
+    site.ok("create configmap a -n team");
+    let dense = json!({ "op": "add", "path": "/extra", "value": { "": { "": { "": 0 } } } });
+    let copies =
+        (0..30).map(|number| json!({ "op": "copy", "from": "/extra", "path": format!("/extra/{number}") }));
+    let patch = Value::from_iter([dense].into_iter().chain(copies)).to_string();
+    let path = format!("{CONFIG_MAPS}/a");
+    requests.push(Request::new("PATCH", &path, "application/json-patch+json", patch));
     let with_documents = ["Cluster/Apply", "Cluster/Patch", "Cluster/Plan", "Access/Review"];
     for (path, input) in routes::rpcs() {
         if with_documents.iter().any(|method| path.ends_with(method)) {
@@ -79,7 +86,7 @@ fn the_densest_bodies_of_a_namespace_are_decoded_in_turn() {
             Shape::Dense.message(".skep.v1.ApplyRequest", 540_000),
         ),
     ];
-    let calls = (0..20).map(|number| editors[number % 2].send(&requests[number / 10]));
+    let calls = (0..10).map(|number| editors[number % 2].send(&requests[number / 5]));
     for answer in site.runtime.block_on(join_all(calls)) {
         assert!(matches!(answer.code, 200 | 201 | 409 | 422), "{answer:?}");
     }

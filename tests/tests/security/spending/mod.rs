@@ -8,10 +8,11 @@ mod routes;
 mod shares;
 mod strangers;
 
-use std::{fs, process::Command, time::Duration};
+use std::{fs, path::Path, process::Command, time::Duration};
 
 use skep_pki::Token;
-use skep_tests::{ControlPlane, Loopback, eventually, words};
+use skep_tests::{ControlPlane, Host, Loopback, eventually, words};
+use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
 use self::client::Client;
@@ -20,16 +21,40 @@ const SOON: Duration = Duration::from_secs(60);
 
 /// A server without nodes, with the namespaces `team` and `bank`.
 struct Site {
+    /// Dropped first, with the requests that it holds open.
+    runtime: Runtime,
     plane: ControlPlane,
     join_token: Token,
-    runtime: Runtime,
+    host: Machine,
+}
+
+/// This machine, without a dependence on its cores and its disk.
+struct Machine {
+    /// In memory: a server refuses uploads to a disk that is nine tenths full.
+    scratch: TempDir,
+}
+
+impl Host for Machine {
+    fn command(&self, program: &Path) -> Command {
+        let mut command = Loopback.command(program);
+        // glibc keeps freed memory in an arena for each thread.
+        command.env("MALLOC_ARENA_MAX", "2");
+        command.env("TMPDIR", self.scratch.path());
+        command
+    }
+
+    fn address(&self) -> String {
+        Loopback.address()
+    }
 }
 
 impl Site {
     fn start() -> Self {
         skep_pki::install_crypto();
         let mut plane = ControlPlane::new();
-        plane.add_server(&Loopback, &[]);
+        let scratch = tempfile::tempdir_in("/dev/shm").unwrap();
+        let host = Machine { scratch };
+        plane.add_server(&host, &[]);
         for namespace in ["team", "bank"] {
             plane.ok(&["create", "namespace", namespace]);
         }
@@ -37,6 +62,7 @@ impl Site {
             join_token: plane.token("agent").parse().unwrap(),
             runtime: Runtime::new().unwrap(),
             plane,
+            host,
         }
     }
 

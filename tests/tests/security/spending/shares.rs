@@ -4,7 +4,7 @@ use std::{net::TcpListener, process::Command, time::Duration};
 
 use futures::future::select_all;
 use serde_json::{Value, json};
-use skep_tests::{Loopback, eventually};
+use skep_tests::eventually;
 use tokio::task::JoinHandle;
 
 use super::{
@@ -136,7 +136,7 @@ fn the_failures_of_strangers_lock_out_no_known_address_or_browser() {
     let none = json!("");
     let browser = site.sign_in(9, PASSWORD, &none)["browser"].take();
     site.plane.servers[0].kill();
-    site.plane.start_server(0, &Loopback);
+    site.plane.start_server(0, &site.host);
     let mut hosts = 20..=250;
     let mut refusal_of_stranger = |browser: &Value| {
         let mut answers = hosts.by_ref().map(|host| site.sign_in(host, "a guess", browser));
