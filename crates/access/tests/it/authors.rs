@@ -94,10 +94,9 @@ fn a_record_without_an_author_is_limited_by_everybody_who_may_write_it() {
         (Kind::RoleBinding, "view"),
         (Kind::ClusterRoleBinding, "cluster-admin"),
     ] {
-        assert!(
-            limits(&state([binding(kind, role)]), &root(), &unknown).is_empty(),
-            "{role}"
-        );
+        let mut granted = binding(kind, role);
+        granted.meta_mut().name = "tester".to_owned();
+        assert!(limits(&state([granted]), &root(), &unknown).is_empty(), "{role}");
     }
 }
 

@@ -8,11 +8,21 @@ use skep_volume_backup::objects::{AUTHOR, UNKNOWN_AUTHOR};
 use super::{Action, Audit, Consent, Intent, RecordRef, Verdict, is_listed};
 use crate::chart::{records, revision::Revision};
 
+const UNREADABLE: &str = "it is not as Helm writes it, and cannot be checked";
+const TEMPLATES: &str = "its values have templates, which could read all that you may";
+
 /// A command of Helm that acts on the records of a release.
 #[derive(Clone, Copy, Debug)]
 pub enum HelmVerb<'a> {
-    /// With the objects of the new revision, if the values of the last one go into them.
-    Upgrade(&'a [Value]),
+    /// Deletes the objects that the new revision lacks.
+    Upgrade,
+    /// The part of an upgrade that takes the values of the last revision.
+    ReuseValues {
+        /// The objects of the new revision that depend on them.
+        objects: &'a [Value],
+        /// True if it also takes the defaults of that revision's chart.
+        with_defaults: bool,
+    },
     /// To this revision, or to the previous one.
     Rollback(Option<u32>),
     /// Runs the hooks of the last revision.
@@ -81,8 +91,15 @@ pub(crate) async fn audit_helm(
     });
     let mut steps = Vec::new();
     for (secret, revision) in &current {
-        let changes = revision.as_ref().filter(|one| one.is_plain);
-        let changes = changes.map(|one| of_current(one, verb, (namespace, release), listed));
+        let changes = match (revision.as_ref().filter(|one| one.is_plain), verb) {
+            (None, _) => Err(UNREADABLE),
+            (Some(one), HelmVerb::ReuseValues { with_defaults, .. })
+                if one.has_templates_in_values || with_defaults && one.has_templates_in_defaults =>
+            {
+                Err(TEMPLATES)
+            }
+            (Some(one), _) => Ok(of_current(one, verb, (namespace, release), listed)),
+        };
         steps.push((RecordRef::of_secret(secret), changes));
     }
     if let HelmVerb::Rollback(wanted) = verb {
@@ -96,7 +113,7 @@ pub(crate) async fn audit_helm(
             let present = Vec::from_iter(current.iter().filter_map(|(_, revision)| revision.as_ref()));
             let target = Revision::of(&secret).ok().filter(|one| one.is_plain);
             let changes = target.map(|target| of_target(&target, &present, (namespace, release), listed));
-            steps.push((RecordRef::of_secret(&secret), changes));
+            steps.push((RecordRef::of_secret(&secret), changes.ok_or(UNREADABLE)));
         }
     }
     let mut is_trusted = true;
@@ -106,14 +123,10 @@ pub(crate) async fn audit_helm(
         is_trusted &= verdict.is_trusted();
         match changes {
             _ if verdict.is_trusted() => {}
-            Some(changes) => audit.check(&records, &changes).await?,
-            None => {
+            Ok(changes) => audit.check(&records, &changes).await?,
+            Err(why) => {
                 let change = format!("act on secret/{} in {namespace}", records[0].name);
-                audit.object(
-                    &verdict,
-                    change,
-                    "it is not as Helm writes it, and cannot be checked",
-                );
+                audit.object(&verdict, change, why);
             }
         }
     }
@@ -142,14 +155,14 @@ fn of_current(
         .filter(|object| !is_listed(object, namespace, listed));
     let deletions = unlisted.map(|object| Intent::new(Action::Delete, object.clone(), namespace));
     match verb {
-        HelmVerb::Upgrade(objects) => {
+        HelmVerb::ReuseValues { objects, .. } => {
             let owned = objects
                 .iter()
                 .map(|object| with_ownership(object, namespace, release));
             let writes = owned.map(|object| Intent::write(object, namespace, listed));
-            deletions.chain(writes).collect()
+            writes.collect()
         }
-        HelmVerb::Rollback(_) => deletions.collect(),
+        HelmVerb::Upgrade | HelmVerb::Rollback(_) => deletions.collect(),
         HelmVerb::Test => hooks(revision, "test", namespace),
         HelmVerb::Uninstall => deletions.chain(hooks(revision, "-delete", namespace)).collect(),
     }

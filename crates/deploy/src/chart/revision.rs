@@ -28,6 +28,10 @@ pub(crate) struct Revision {
     pub hooks: Vec<Hook>,
     /// False if Helm could find more in the record than this has.
     pub is_plain: bool,
+    /// True if the values that its user has given have `{{`: many charts render values as templates.
+    pub has_templates_in_values: bool,
+    /// The same for the values of its chart.
+    pub has_templates_in_defaults: bool,
     /// Its Secret.
     pub record: RecordRef,
 }
@@ -108,6 +112,8 @@ impl Revision {
         };
         Ok(Self {
             is_plain: has_plain_names && manifests.iter().all(Option::is_some),
+            has_templates_in_values: record["config"].to_string().contains("{{"),
+            has_templates_in_defaults: record["chart"]["values"].to_string().contains("{{"),
             record: RecordRef::of_secret(secret),
             number: serde_json::from_value(record["version"].clone())?,
             status: text(&info["status"]),

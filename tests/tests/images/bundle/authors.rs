@@ -193,6 +193,12 @@ fn helm_applies_runs_and_deletes_nothing_beyond_the_author_of_its_records() {
     workstation.alter(&first, |record| record["Hooks"] = record["hooks"].take());
     workstation.refuses("skep app rollback store 1 -n team", "cannot be checked");
 
+    workstation.alter(&last, |record| record["config"] = json!({"a": "{{ lookup }}"}));
+    workstation.refuses(
+        "skep chart upgrade -n team store two",
+        "its values have templates",
+    );
+
     let pin = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "pin", "namespace": "bank"}});
     workstation.alter(&last, |record| record["manifest"] = pin.to_string().into());
     for command in [

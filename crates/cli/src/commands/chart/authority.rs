@@ -43,7 +43,7 @@ pub(super) async fn check_upgrade(
 ) -> anyhow::Result<()> {
     let release = (namespace, args.release.as_str());
     let flags = (&args.consent, &args.helm);
-    let is_trusted = check(ctx, release, HelmVerb::Upgrade(&[]), flags).await?;
+    let is_trusted = check(ctx, release, HelmVerb::Upgrade, flags).await?;
     let is_waived = args.helm.is_dry_run() || matches!(args.consent.consent(), Consent::Given);
     if is_trusted || is_waived || !args.helm.reuses_values() {
         return Ok(());
@@ -75,7 +75,9 @@ pub(super) async fn check_upgrade(
     // A chart may not render without the values.
     let own = render(&["--reset-values"]).await.unwrap_or_default();
     objects.retain(|object| !own.contains(object));
-    check(ctx, release, HelmVerb::Upgrade(&objects), flags)
-        .await
-        .map(drop)
+    let verb = HelmVerb::ReuseValues {
+        objects: &objects,
+        with_defaults: args.helm.reuses_defaults(),
+    };
+    check(ctx, release, verb, flags).await.map(drop)
 }

@@ -50,6 +50,11 @@ impl HelmArgs {
         !has("--reset-values") && (!has_values || self.texts().any(|word| word.contains("reuse-values")))
     }
 
+    /// True if it also takes the default values of the last revision's chart.
+    pub(super) fn reuses_defaults(&self) -> bool {
+        self.texts().any(|word| word.starts_with("--reuse-values"))
+    }
+
     /// Removes a flag of skep, which ends up here when it follows a revision or a flag of Helm; true if it was there.
     pub(super) fn take(&mut self, flag: &str) -> bool {
         let count = self.words.len();

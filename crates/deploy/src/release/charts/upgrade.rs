@@ -140,7 +140,7 @@ impl ChartRelease {
             Some(record) => record.revision + 1,
         };
         if revision > 1 && self.is_run_as_user() {
-            self.check_records(session, HelmVerb::Upgrade(&[])).await?;
+            self.check_records(session, HelmVerb::Upgrade).await?;
         }
         session.print_line(&format!("deploying revision {revision} of release {name}"))?;
         if revision > 1 {

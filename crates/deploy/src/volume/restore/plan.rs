@@ -51,6 +51,17 @@ impl<'a> Plan<'a> {
             let source = Source::Path((*path).clone());
             options.covers(&source) && (backup.has(&source) || !used.homes.is_empty())
         }));
+        let is_unmounted =
+            |source: &&Source| matches!(source, Source::Path(path) if !inventory.paths.contains_key(path));
+        for source in backup
+            .sources()
+            .filter(is_unmounted)
+            .filter(|source| options.covers(source))
+        {
+            ctx.warn(format_args!(
+                "{source} is not restored: the namespace's pod security level lets no pod mount it"
+            ));
+        }
         let is_home_of_path =
             |key: &ObjectKey| !options.is_renamed() && paths.iter().any(|(_, used)| used.homes.contains(key));
         let claims = inventory
