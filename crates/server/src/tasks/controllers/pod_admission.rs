@@ -9,17 +9,23 @@ use skep_access::Caller;
 use skep_admission::image_policies::enforced_on;
 use skep_api::{Kind, ObjectKey, OperationType, Pod};
 use skep_controllers::{Draft, Manager, Moment, PodReviews, ReviewedPod, Work};
-use tokio::{sync::Semaphore, task::JoinSet};
+use tokio::task::JoinSet;
 
 use crate::{
     dynamic_admission::{Request, policies, webhooks},
     failure::Failure,
     image_policy,
+    shares::{Quota, Shares},
     write::{self, Writer},
 };
 
-/// The most workloads whose pods are reviewed at a time, and the most calls for each.
-const WORKLOADS_AT_ONCE: usize = 32;
+/// The workloads whose pods are reviewed at a time, by namespace: a webhook or a registry that hangs for one must not stop the others.
+const WORKLOADS_AT_ONCE: Quota = Quota {
+    common: 32,
+    of_each: 24,
+    spare: 16,
+};
+/// The most calls for each workload.
 const PODS_AT_ONCE: usize = 4;
 
 /// The reviews of one term; dropping it cancels them.
@@ -30,7 +36,7 @@ pub(crate) struct PodAdmission {
     reviews: PodReviews,
     tasks: JoinSet<(Work, Vec<ReviewedPod>)>,
     finished: Vec<(Work, Vec<ReviewedPod>)>,
-    permits: Arc<Semaphore>,
+    shares: Arc<Shares<String>>,
 }
 
 impl PodAdmission {
@@ -41,7 +47,7 @@ impl PodAdmission {
             reviews: PodReviews::default(),
             tasks: JoinSet::new(),
             finished: Vec::new(),
-            permits: Arc::new(Semaphore::new(WORKLOADS_AT_ONCE)),
+            shares: Arc::new(Shares::new(WORKLOADS_AT_ONCE)),
         }
     }
 
@@ -78,10 +84,10 @@ impl PodAdmission {
                     pods.truncate(1);
                 }
                 let writer = self.writer.clone();
-                let permits = self.permits.clone();
+                let shares = self.shares.clone();
                 let work = work.clone();
                 self.tasks.spawn(async move {
-                    let _permit = permits.acquire().await;
+                    let _share = shares.take(work.key.namespace.clone()).await;
                     (work, review(&writer, &pods).await)
                 });
             }
