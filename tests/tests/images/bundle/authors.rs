@@ -94,14 +94,14 @@ fn a_sync_does_only_what_the_author_of_the_record_may_do() {
         (forged, "would pass for a release of yours"),
     ] {
         workstation.alter("skep.app.notes.v1.1", |record| {
-            record["manifests"] = json!([record["manifests"][0], object])
+            record["manifests"] = json!([record["manifests"][0], object]);
         });
         workstation.refuses("skep app sync notes -n team", named);
     }
     assert!(!workstation.ok("skep get rolebindings -n bank").contains("ann"));
 
     workstation.alter("skep.app.notes.v1.1", |record| {
-        record["manifests"][1] = binding("bank")
+        record["manifests"][1] = binding("bank");
     });
     workstation.prints(
         "skep app sync notes -n team --dry-run",
@@ -136,11 +136,11 @@ fn an_administrators_release_needs_no_consent_until_somebody_else_alters_it() {
     workstation.ok("skep bundle install notes-1.bundle -n team; skep delete quota all -n team; skep app sync notes -n team");
 
     workstation.alter("skep.app.notes.v3.1", |record| {
-        record["manifests"][1]["spec"]["hard"]["pods"] = "99".into()
+        record["manifests"][1]["spec"]["hard"]["pods"] = "99".into();
     });
     workstation.refuses("skep app sync notes -n team", "write resourcequota/all");
     workstation.alter("skep.app.notes.v3.1", |record| {
-        record["manifests"] = json!([record["manifests"][0]])
+        record["manifests"] = json!([record["manifests"][0]]);
     });
     workstation.refuses("skep app sync notes -n team", "delete resourcequota/all");
     workstation.ok("skep app rm notes -n team");
@@ -214,11 +214,11 @@ fn helm_applies_runs_and_deletes_nothing_beyond_the_author_of_its_records() {
             .contains("bank")
     );
     workstation.alter(&last, |record| {
-        record["manifest"] = binding("bank").to_string().into()
+        record["manifest"] = binding("bank").to_string().into();
     });
     workstation.refuses("skep app sync store -n team", "write rolebinding/ann in bank");
     workstation.alter(&last, |record| {
-        (record["manifest"], record["hooks"]) = ("".into(), hook("pre-delete"))
+        (record["manifest"], record["hooks"]) = ("".into(), hook("pre-delete"));
     });
     workstation.refuses("skep app rm store -n team", "write rolebinding/ann in bank");
     workstation.ok("skep get secret pin -n bank; ! skep get rolebinding ann -n bank");
@@ -283,7 +283,7 @@ fn a_stack_is_synced_within_the_rights_of_its_author() {
          skep delete deployment web -n team; skep app sync team -n team --wait=false; skep get deployment web -n team",
     );
     workstation.alter("skep.app.team.v1.1", |record| {
-        record["manifests"].as_array_mut().unwrap().push(binding("bank"))
+        record["manifests"].as_array_mut().unwrap().push(binding("bank"));
     });
     workstation.refuses(
         "skep app sync team -n team --wait=false",

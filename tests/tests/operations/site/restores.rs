@@ -285,7 +285,7 @@ fn restore_recorded(release: &str) -> Site {
         released::file(release, "backups.tar.gz"),
         site.shared("old.tar.gz"),
     )
-    .unwrap();
+    .expect("the release's backups are recorded");
     site.ok(1, "tar -xf /mnt/old.tar.gz; RESTIC_PASSWORD=only-for-tests skep backup restore --repository /srv/backups -A");
     assert_contains(
         &site.ok(
