@@ -104,7 +104,7 @@ fn defaults_apply_in_three_modes_to_all_but_the_exempt() {
 
     cluster.apply(&configuration(
         "default",
-        "enforce: restricted, exemptions: {usernames: [admin]}",
+        "enforce: restricted, exemptions: {usernames: [admin, 'system:serviceaccount:kube-system:replicaset-controller']}",
     ));
     assert_eq!(create(&raw).code, 0);
     audited(cluster, r#"pod-security.kubernetes.io/exempt":"user""#);
