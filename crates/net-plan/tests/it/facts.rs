@@ -148,9 +148,11 @@ fn a_namespace_has_its_name_as_a_label() {
 
 #[test]
 fn objects_that_the_network_does_not_need_are_left_out() {
-    let map = |labels| json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "m", "namespace": "shop", "labels": labels}});
-    assert!(reduced(&object(map(json!({})))).is_none());
-    assert!(reduced(&object(map(json!({"skep.io/acme-challenge": "x"})))).is_some());
+    let map = |namespace, labels| json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "m", "namespace": namespace, "labels": labels}});
+    let challenge = json!({"skep.io/acme-challenge": "x"});
+    assert!(reduced(&object(map("kube-system", json!({})))).is_none());
+    assert!(reduced(&object(map("shop", challenge.clone()))).is_none());
+    assert!(reduced(&object(map("kube-system", challenge))).is_some());
     let secret = |kind| json!({"apiVersion": "v1", "kind": "Secret", "type": kind, "metadata": {"name": "s", "namespace": "shop"}});
     assert!(reduced(&object(secret("Opaque"))).is_none());
     assert!(reduced(&object(secret("kubernetes.io/tls"))).is_some());

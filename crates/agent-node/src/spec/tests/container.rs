@@ -27,6 +27,7 @@ fn a_plain_container_is_described_in_full() {
                 "skep.io/termination-grace-seconds": "30",
             },
             image: "web:v1",
+            image_id: "",
             entrypoint: [],
             command: [],
             env: [],

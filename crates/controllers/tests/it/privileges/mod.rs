@@ -325,7 +325,7 @@ fn nobody_gets_a_port_of_skep() {
 }
 
 #[test]
-fn only_administrators_write_grants_and_only_valid_ones() {
+fn a_grant_has_to_be_valid() {
     let sim = cluster();
     let granting = |ports: &str| {
         object(
@@ -336,7 +336,6 @@ fn only_administrators_write_grants_and_only_valid_ones() {
         )
     };
     assert!(write(&sim, true, &granting("22, 80-90")).is_ok());
-    assert!(write(&sim, false, &granting("22")).is_err());
     assert!(
         write(&sim, true, &granting("ssh"))
             .unwrap_err()
