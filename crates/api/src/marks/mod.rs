@@ -17,7 +17,7 @@ pub const PREFIX: &str = "skep.io/";
 pub struct Mark {
     /// A key that ends in `/` stands for all keys that begin with it.
     pub key: &'static str,
-    /// Where the key stands.
+    /// The part of the object that holds the key.
     pub form: Form,
     /// The kinds that carry it, or [`ANY`]; none for a mark in the engine. A pod's marks may also stand in templates.
     pub carriers: &'static [&'static str],
@@ -31,7 +31,7 @@ pub struct Mark {
     pub meaning: &'static str,
 }
 
-/// Where a mark stands.
+/// The part of an object or container that holds a mark.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Form {
     /// In `metadata.annotations`.

@@ -3,7 +3,7 @@
 use super::meta;
 use crate::{PodSecurityConfiguration, SecurityVersion, errors::Errors, names, path::Path};
 
-/// The user under whose name controllers create pods.
+/// The user of Kubernetes' controller manager. No exemption applies to the pods of controllers.
 const CONTROLLERS: &str = "system:controller-manager";
 
 pub(crate) fn check(configuration: &PodSecurityConfiguration, path: &Path<'_>, errors: &mut Errors) {

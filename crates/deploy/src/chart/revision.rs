@@ -30,9 +30,9 @@ pub(crate) struct Revision {
     pub is_plain: bool,
     /// True if the values that its user has given have `{{`: many charts render values as templates.
     pub has_templates_in_values: bool,
-    /// The same for the values of its chart.
+    /// True if the chart's default values have `{{`.
     pub has_templates_in_defaults: bool,
-    /// Its Secret.
+    /// The Secret that stores the revision.
     pub record: RecordRef,
 }
 

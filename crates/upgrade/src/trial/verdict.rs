@@ -15,7 +15,7 @@ pub(super) struct Observation {
     pub failing_for: Duration,
 }
 
-/// How far a trial is.
+/// The progress of a trial.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Progress {
     /// `None` while the daemon is not ready.

@@ -57,7 +57,7 @@ impl Backup {
         }
     }
 
-    /// The same with the data of only this namespace.
+    /// A copy with the data of only this namespace.
     pub(super) fn narrowed(&self, namespace: &str) -> Self {
         let sources = self
             .sources
