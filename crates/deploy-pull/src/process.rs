@@ -30,7 +30,6 @@ pub async fn run() -> anyhow::Result<String> {
     let line = io::stdin().lines().next().transpose()?.unwrap_or_default();
     let spec: PullSpec = serde_json::from_str(&line)
         .context("this command is for servers: `skep app sync` has a source pulled")?;
-    hide_all(secrets_of(&spec));
     limit(&spec)?;
     source::prepare_directory(&spec.directory)?;
     let response = match &spec.work {
@@ -39,6 +38,8 @@ pub async fn run() -> anyhow::Result<String> {
             warnings: Vec::new(),
         }),
         Some((work, access)) => {
+            // An offer reads none of them. Its errors have to name the site, whose name is often a value too.
+            hide_all(secrets_of(&spec));
             let _temporary = temporary_directory(&spec)?;
             redacted_work(&spec, work, access).await
         }

@@ -209,8 +209,8 @@ impl<'a> Admission<'a> {
 }
 
 fn review<'a>(writer: &Writer, caller: &'a Caller, view: &'a View<'_>) -> Review<'a> {
-    let review =
-        skep_admission::review(view.state).with_default_toleration(writer.replica.settings.default_toleration);
+    let review = skep_admission::review(view.state)
+        .with_default_toleration(writer.replica.settings.default_toleration);
     // An exemption of a controller's account from pod security would be one for everybody who may create a workload.
     if caller.is_controller {
         review
