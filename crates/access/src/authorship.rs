@@ -43,9 +43,12 @@ pub fn author_of(state: &State, record: &Object) -> Option<User> {
     Some(User::new(stamp.username, stamp.groups))
 }
 
-/// Sets [`AUTHOR`] on a record that `user` writes. `live` is `None` for a new object.
+/// Sets [`AUTHOR`] on a record that `user` writes, and takes it from any other object. `live` is `None` for a new object.
 pub(crate) fn stamp(state: &State, user: &User, live: Option<&Object>, new: &mut Object) {
-    let Some(written) = content(new) else { return };
+    let Some(written) = content(new) else {
+        new.meta_mut().annotations.remove(AUTHOR);
+        return;
+    };
     let of = |author: &User| seal(state, new, &written, author);
     let value = match live {
         None => match stated(new) {
