@@ -56,7 +56,10 @@ pub fn admit(rights: &dyn Rights, live: Option<&Object>, new: &mut Object) -> Ou
                     continue;
                 }
                 let stored = before.and_then(|before| before.get(&key));
-                warnings.push(ignored(&field, mark, stored.is_some()));
+                // A replacement from the user's own file lacks the marks that skep has added since.
+                if stated.is_some() || !matches!(place, Place::Own) {
+                    warnings.push(ignored(&field, mark, stored.is_some()));
+                }
                 if let Some(after) = place.map_mut(new, form) {
                     after.remove(&key);
                     after.extend(stored.map(|value| (key, value.clone())));

@@ -16,7 +16,7 @@ Look up a key below `skep.io`: what it means, and who may write it. This page is
 | author, with a privilege | the same, but some values [need an administrator or a grant](../security/overview.md#what-a-namespace-gets-beyond-itself) | refused |
 | parent | whoever may also change the Application that the value names | ignored, with a warning |
 | administrator | whoever may patch namespaces throughout the cluster | refused |
-| skep | the servers and agents; also an administrator, so that objects can be restored | ignored, with a warning, also in templates |
+| skep | the servers and agents; also an administrator, so that objects can be restored | ignored, with a warning, also in templates; a write that omits it keeps it |
 | computed | the servers, at each write | replaced |
 | status | the servers and agents, and whoever may write the object's status | refused |
 | agent | the node's agent | an image's or a pod's value is dropped |

@@ -281,4 +281,14 @@ fn a_stored_mark_outlasts_a_users_write_and_is_reported_in_a_template() {
         "skep get deployment db -n team -o yaml",
         &[&format!("{key}: stored")],
     );
+
+    workstation.write("web.yaml", manifest::sleepers("web", 0));
+    let replaced = workstation.ok(&format!(
+        "{ANN} apply -f web.yaml; skep annotate deployment web -n team {key}=stored; {KUBECTL} replace -f web.yaml 2>&1"
+    ));
+    assert!(!replaced.contains("Warning"), "{replaced}");
+    workstation.prints(
+        "skep get deployment web -n team -o yaml",
+        &[&format!("{key}: stored")],
+    );
 }
