@@ -7,6 +7,8 @@ use skep_client::Context;
 use skep_sys::terminal::escape;
 
 const REMEDY: &str = "if you have reviewed them, run the command with --trust-record";
+const UNKNOWN_AUTHOR: &str = "The record names no author, as those of skep 1.0 do not, so everybody who may change it counts. \
+    A release that you install from its bundle or files is yours.";
 
 /// The user's answer to changes that a record's author could not make.
 #[derive(Clone, Copy, Debug, Default)]
@@ -24,6 +26,7 @@ pub enum Consent {
 #[derive(Clone, Debug)]
 pub(crate) struct Objection {
     pub authors: Vec<String>,
+    pub is_author_unknown: bool,
     pub change: String,
     pub why: String,
 }
@@ -55,7 +58,9 @@ fn lines(objections: &[Objection]) -> Vec<String> {
     let changes = changes.map(|one| format!("  {}: {}", plain(&one.change), plain(&one.why)));
     let heading =
         format!("the record may be the work of {authors}, and asks for more than its author may do:");
-    [heading].into_iter().chain(changes).collect()
+    let is_unknown = objections.iter().any(|one| one.is_author_unknown);
+    let cause = is_unknown.then(|| UNKNOWN_AUTHOR.to_owned());
+    [heading].into_iter().chain(changes).chain(cause).collect()
 }
 
 #[cfg(test)]
@@ -66,6 +71,7 @@ mod tests {
     fn each_change_gets_one_line_whatever_its_name() {
         let objection = |author: &str, change: &str| Objection {
             authors: vec![author.to_owned()],
+            is_author_unknown: false,
             change: change.to_owned(),
             why: "no".to_owned(),
         };

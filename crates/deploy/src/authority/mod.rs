@@ -64,6 +64,8 @@ pub(crate) struct Verdict {
     pub authors: Vec<String>,
     /// The only one of them, if the user may impersonate it.
     pub act_as: Option<Author>,
+    /// True if a record names no author, so that `authors` has those who may change it.
+    has_unknown_author: bool,
     refusals: Vec<Refusal>,
 }
 
@@ -226,6 +228,7 @@ impl<'a> Audit<'a> {
     pub(crate) fn object(&mut self, verdict: &Verdict, change: String, why: &str) {
         self.objections.push(Objection {
             authors: verdict.authors.clone(),
+            is_author_unknown: verdict.has_unknown_author,
             change,
             why: why.to_owned(),
         });

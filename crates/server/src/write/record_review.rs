@@ -7,7 +7,7 @@ use std::sync::Arc;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use skep_access::{
-    Attributes, Caller, Record, User, allows, impersonate, is_release_secret, limiting_authors,
+    Attributes, Caller, Record, User, allows, author_of, impersonate, is_release_secret, limiting_authors,
 };
 use skep_api::{Kind, Object, ObjectKey, admit::Validation, merge::LAST_APPLIED};
 use skep_proto::request::{Delete, DeleteOptions, PatchType, Target, WriteOptions};
@@ -118,7 +118,14 @@ pub(crate) async fn review_records(
         let (_, needed) = impersonate(author.clone());
         needed.iter().all(|one| allows(&state, &caller.user, one))
     };
+    let lacks_author = |record: &Record<'_>| {
+        !record.is_pointer
+            && record
+                .object
+                .is_some_and(|object| author_of(&state, object).is_none())
+    };
     Ok(json!({
+        "hasUnknownAuthor": records.iter().any(lacks_author),
         "authors": Vec::from_iter(authors.iter().map(|author| &author.name)),
         "actAs": authors.first().filter(|author| authors.len() == 1 && may_become(author)),
         "refusals": refusals,

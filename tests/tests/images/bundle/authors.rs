@@ -108,7 +108,7 @@ fn a_sync_does_only_what_the_author_of_the_record_may_do() {
         &["the work of ann", ASKS],
     );
     workstation.forget_authors();
-    workstation.refuses("skep app sync notes -n team", ASKS);
+    workstation.refuses("skep app sync notes -n team", "The record names no author");
     workstation.ok("skep app sync notes -n team --trust-record; skep get rolebinding ann -n bank");
     workstation.refuses(
         "skep delete rolebinding ann -n bank; skep app sync notes -n team",
