@@ -4,11 +4,10 @@ use skep_api::{Application, ClusterRole, Kind, Object, ObjectKey, Pod, PolicyRul
 use skep_state::State;
 
 use crate::{
-    Attributes, Caller, User, allows, application, authorship, rbac, rule, secret_sources, signing_request,
+    Attributes, Caller, User, allows, application, authorship, rbac,
+    rule::{self, PERMISSIONS_MAX},
+    secret_sources, signing_request,
 };
-
-/// The most single permissions of a role that are compared with those of its author.
-pub(crate) const PERMISSIONS_MAX: usize = 20_000;
 
 /// The most missing permissions in a refusal.
 const NAMED_MAX: usize = 5;

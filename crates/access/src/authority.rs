@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use skep_api::{ClusterRoleBinding, Kind, Object, ObjectKey, PolicyRule, RoleBinding, RoleRef, Subject};
+use skep_api::{ClusterRoleBinding, Kind, Object, ObjectKey, RoleBinding, RoleRef, Subject};
 use skep_state::State;
 
-use crate::{Attributes, User, admission::PERMISSIONS_MAX, allows, authorship::author_of, rbac, rule};
+use crate::{Attributes, User, allows, authorship::author_of, coverage::covers, rbac, rule};
 
 /// The most authors with different rights that are told apart.
 const AUTHORS_MAX: usize = 8;
@@ -54,38 +54,6 @@ pub fn limiting_authors(state: &State, caller: &User, records: &[Record<'_>]) ->
         }
     }
     least
-}
-
-/// True if `wide` may do all that `narrow` may, in every namespace.
-pub(crate) fn covers(state: &State, wide: &User, narrow: &User) -> bool {
-    let may_become = |(namespace, name): (&str, &str)| {
-        let account = ObjectKey::new(namespace, name);
-        let request = Attributes::object("impersonate", Kind::ServiceAccount, &account);
-        allows(state, wide, &request)
-    };
-    if wide.is_master() || wide.name == narrow.name || narrow.service_account().is_some_and(may_become) {
-        return true;
-    }
-    let has_narrow = |binding: &&RoleBinding| {
-        let mut subjects = binding.subjects.iter();
-        subjects.any(|subject| rbac::includes(subject, &binding.metadata, narrow))
-    };
-    let holds_in = |namespace: &str| {
-        let held = rbac::rules_of(state, wide, namespace);
-        let wanted = rbac::rules_of(state, narrow, namespace);
-        wanted.into_iter().all(|rule| is_held(&held, rule))
-    };
-    let bindings = state.list::<RoleBinding>(None).filter(has_narrow);
-    let namespaces = bindings.map(|binding| binding.metadata.namespace.as_str());
-    holds_in("") && BTreeSet::from_iter(namespaces).into_iter().all(holds_in)
-}
-
-/// Other URLs than resources do not count: no record leads a command to them.
-fn is_held(held: &[&PolicyRule], wanted: &PolicyRule) -> bool {
-    let is_allowed = |one: &Attributes| held.iter().any(|own| rule::allows(own, one));
-    !wanted.non_resource_urls.is_empty()
-        || held.contains(&wanted)
-        || rule::size(wanted) <= PERMISSIONS_MAX && rule::permissions(wanted).iter().all(is_allowed)
 }
 
 /// The subjects that may replace the record. Accounts that may do so in all namespaces are left out: they are operators, which can

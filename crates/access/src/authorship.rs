@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use skep_api::{ClusterRoleBinding, Kind, Object, ObjectKey, RoleBinding, Secret, Subject, marks::AUTHOR};
 use skep_state::State;
 
-use crate::{Attributes, MASTERS, User, allows};
+use crate::{Attributes, MASTERS, User, allows, coverage::covers};
 
 /// A client states this as [`AUTHOR`] if it passes on content that is not its own.
 const UNKNOWN: &str = "";
@@ -85,7 +85,7 @@ fn passed_on(state: &State, user: &User, record: &Object, text: &str) -> Option<
 fn lesser<'a>(state: &State, one: &'a User, other: &'a User) -> Option<&'a User> {
     [(one, other), (other, one)]
         .into_iter()
-        .find(|(wide, narrow)| crate::authority::covers(state, wide, narrow))
+        .find(|(wide, narrow)| covers(state, wide, narrow))
         .map(|(_, narrow)| narrow)
 }
 

@@ -13,6 +13,7 @@ mod bootstrap_role;
 mod caller;
 mod constrained_impersonation;
 mod controllers;
+mod coverage;
 mod credential;
 mod default_roles;
 mod impersonation;

@@ -6,6 +6,9 @@ use crate::Attributes;
 
 pub(crate) const ALL: &str = "*";
 
+/// The most single permissions of a role that are compared with those of its author.
+pub(crate) const PERMISSIONS_MAX: usize = 20_000;
+
 /// A rule on resources; the lists are separated by white space.
 pub(crate) fn on_resources(verbs: &str, group: &str, resources: &str) -> PolicyRule {
     PolicyRule {

@@ -8,7 +8,7 @@ use skep_grpc::status;
 use skep_proto::error_messages;
 use tonic::Code;
 
-use crate::{Response, protobuf::EncodeError, response};
+use crate::{Response, response};
 
 /// A failed request.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -199,12 +199,6 @@ impl From<tonic::Status> for ApiError {
             Some(detail) => Self::from_detail(failed.code(), detail),
             None => Self::new(http_status(failed.code()), failed.message()),
         }
-    }
-}
-
-impl From<EncodeError> for ApiError {
-    fn from(error: EncodeError) -> Self {
-        Self::internal(format!("the answer cannot be encoded as protobuf: {error}"))
     }
 }
 

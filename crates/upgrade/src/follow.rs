@@ -3,12 +3,11 @@
 use std::{convert::Infallible, io, time::Duration};
 
 use skep_api::UpgradeStep as Step;
-use skep_image_registry::Source;
 use skep_proto::{UpgradeOrder, upgrade_order::Action};
 use tokio::{sync::watch, time::sleep};
 
 use crate::{
-    Host, MANUAL_INSTALL,
+    Daemon, Host, MANUAL_INSTALL,
     fetch::{FetchError, fetch},
     record::{Record, Staged},
     trial,
@@ -16,18 +15,6 @@ use crate::{
 
 const RETRY_FIRST: Duration = Duration::from_secs(1);
 const RETRY_MAX: Duration = Duration::from_secs(30);
-
-/// The server or agent that is being upgraded.
-pub trait Daemon: Sync {
-    /// The cluster's registry.
-    fn registry(&self) -> impl Source;
-
-    /// True while the daemon does its part in the cluster.
-    fn is_ready(&self) -> impl Future<Output = bool> + Send;
-
-    /// Saves the data that the daemon could not fetch again.
-    fn back_up(&self) -> impl Future<Output = io::Result<()>> + Send;
-}
 
 /// Completes a trial in progress, then carries out orders. Failures that may pass are reported and retried.
 pub async fn follow(

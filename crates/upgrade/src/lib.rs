@@ -5,6 +5,7 @@
 //! directory, and the installed one hands over to them in [`launch`], where it also supervises their trial.
 //! A program passes that once it has stayed ready, and each [`Feature`] that worked before works again.
 
+mod daemon;
 mod fetch;
 mod follow;
 mod handover;
@@ -17,7 +18,8 @@ mod record;
 mod supervise;
 mod trial;
 
-pub use follow::{Daemon, follow};
+pub use daemon::Daemon;
+pub use follow::follow;
 pub use host::Host;
 pub use launch::launch;
 pub use machine::{MANUAL_INSTALL, Machine, Role, SERVER_NAME_ANNOTATION};

@@ -14,6 +14,7 @@ mod draft;
 mod drift;
 mod history;
 mod identity;
+mod listing;
 mod postponed;
 mod project;
 mod prune;
@@ -45,9 +46,10 @@ pub use self::{
 };
 pub(crate) use self::{
     drift::heal_chart,
+    listing::entry,
     project::{Outline, StoredFile},
     prune::{Preview, Pruned, audit_pruning, preview_pruning, prune, prune_conflicting, stop_predecessors},
-    record::{Record, entry, forget, visible},
+    record::{Record, forget, visible},
     revisions::{absorb, entries, entries_of_revision, is_absorbed},
     stopped::is_stopped,
     verbs::{recover, stack_content},

@@ -52,11 +52,6 @@ pub(crate) struct Record<'a> {
     is_required: bool,
 }
 
-/// The list entry of an object.
-pub(crate) fn entry(id: &ResourceId) -> ApplicationObject {
-    ApplicationObject::new(id.kind, &id.namespace, &id.name)
-}
-
 impl<'a> Record<'a> {
     /// Finds the release's application in a namespace, and changes nothing.
     pub(crate) async fn find(

@@ -18,6 +18,7 @@ use self::{
     table::Message,
     wire::{Open, Writer},
 };
+use crate::ApiError;
 
 /// The content type of objects and lists.
 pub const MEDIA_TYPE: &str = "application/vnd.kubernetes.protobuf";
@@ -51,6 +52,12 @@ pub enum DecodeError {
 #[derive(Debug, thiserror::Error)]
 #[error("cannot encode as protobuf: {0}")]
 pub struct EncodeError(String);
+
+impl From<EncodeError> for ApiError {
+    fn from(error: EncodeError) -> Self {
+        Self::internal(format!("the answer cannot be encoded as protobuf: {error}"))
+    }
+}
 
 /// Encodes a list item by item.
 #[derive(Debug)]

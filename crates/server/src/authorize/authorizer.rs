@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use skep_access::fingerprint;
+use tokio::sync::Semaphore;
 
-use super::{meter::Allowance, oidc::Provider, token_cache::TokenCache, token_file::WatchedTokenFile};
+use super::{oidc::Provider, token_cache::TokenCache, token_file::WatchedTokenFile};
 use crate::{
     AccessConfig, ServerConfig, ServerError,
     audit::Audit,
@@ -21,6 +22,12 @@ pub(crate) struct Authorizer {
     pub oidc: Option<Provider>,
     pub(super) cache: TokenCache,
     pub(super) allowances: PerKey<Tenant, Allowance>,
+}
+
+/// The share of one tenant, in bytes of request bodies.
+pub(super) struct Allowance {
+    pub buffered: Arc<Semaphore>,
+    pub decoded: Arc<Semaphore>,
 }
 
 impl Authorizer {

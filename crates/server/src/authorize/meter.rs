@@ -8,7 +8,7 @@ use skep_server_rest::ApiError;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::{
-    authorize::{Authorizer, no_credentials},
+    authorize::{Authorizer, authorizer::Allowance, no_credentials},
     failure::Failure,
     shares::{Tenant, acquire},
 };
@@ -34,12 +34,6 @@ pub(crate) struct Meter {
     has_reach: bool,
     buffered_bytes: usize,
     permits: Vec<OwnedSemaphorePermit>,
-}
-
-/// The share of one tenant, in bytes.
-pub(super) struct Allowance {
-    buffered: Arc<Semaphore>,
-    decoded: Arc<Semaphore>,
 }
 
 enum Account {
