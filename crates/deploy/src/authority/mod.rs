@@ -1,7 +1,7 @@
 //! Keeps a command within the rights of those who have written the records that it acts on.
 //!
 //! Whoever may write a namespace's Secrets can alter the releases there. So a command lists the changes that it takes from a record, and
-//! an [`Audit`] has the server try them as the record's author. Those that the author could not make need the user's [`Consent`].
+//! an `Audit` has the server try them as the record's author. Those that the author could not make need the user's [`Consent`].
 
 mod consent;
 mod helm;
