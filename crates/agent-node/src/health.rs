@@ -10,6 +10,7 @@ use std::{
 
 use skep_agent_runtime::EngineInfo;
 use skep_api::{Ipv6Prefix, tunnels::Tunnels};
+use skep_observe_evidence::Ledger;
 use skep_sys::Locked;
 use tokio::sync::Notify;
 
@@ -31,6 +32,8 @@ pub struct NodeHealth {
     barred: Mutex<BTreeMap<&'static str, String>>,
     /// `None` until the node's network is set up.
     tunnels: Mutex<Option<Tunnels>>,
+    /// The evidence of the agent's parts. It goes to the server with the heartbeats, and never into the log.
+    pub evidence: Ledger,
     /// Notified when the node's status has to be reported.
     pub changed: Notify,
 }

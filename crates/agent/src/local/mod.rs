@@ -6,7 +6,7 @@ mod socket;
 use std::{path::Path, sync::Arc};
 
 use skep_agent_node::{
-    Link, NodeIdentity, Outbox, Roster,
+    Link, NodeHealth, NodeIdentity, Outbox, Roster,
     config::{AgentConfig, local_socket},
 };
 use skep_grpc::local_server::LocalServer;
@@ -18,6 +18,7 @@ use crate::{alerts::AlertMonitor, shutdown::Shutdown, streams::Streams};
 pub(crate) struct Handles {
     pub(crate) config: Arc<AgentConfig>,
     pub(crate) identity: Arc<NodeIdentity>,
+    pub(crate) health: Arc<NodeHealth>,
     pub(crate) outbox: Arc<Outbox>,
     pub(crate) link: Arc<Link>,
     pub(crate) roster: Arc<Roster>,

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use futures::{StreamExt, stream::BoxStream};
-use skep_agent_node::link::LinkState;
+use skep_agent_node::{clock, link::LinkState};
 use skep_api::{Object, ObjectKey, Pod, convert};
 use skep_grpc::local_server::Local;
 use skep_proto::{
@@ -60,6 +60,7 @@ impl Local for LocalService {
                 .collect(),
             from_checkpoint: handles.roster.is_from_checkpoint(),
             cut_off_why: why,
+            evidence: Some(handles.health.evidence.evidence(clock::now())),
         }))
     }
 

@@ -228,7 +228,7 @@ impl Parts {
 
     pub(super) fn local(&self) -> Arc<local::Handles> {
         handles!(self => local::Handles {
-            config, identity, outbox, link, roster, shutdown;
+            config, identity, health, outbox, link, roster, shutdown;
             alert_monitor: self.alert_monitor(),
             streams: self.streams(),
         })

@@ -37,6 +37,12 @@ use crate::{
 /// Changes that come this close together ride in one message.
 const COALESCE: Duration = Duration::from_millis(3);
 
+/// The longest time between two heartbeats with evidence, however busy the session is.
+const EVIDENCE_EVERY: Duration = Duration::from_secs(10);
+
+/// A part that flaps causes no more heartbeats than this.
+const EVIDENCE_DEBOUNCE: Duration = Duration::from_secs(1);
+
 /// Why a node takes no pods of a server whose cluster is not its own.
 const OTHER_CLUSTER: &str = "OtherCluster";
 
@@ -203,6 +209,7 @@ impl Session {
         );
         let mut writer = Writer {
             outbox: Arc::clone(&self.handles.outbox),
+            health: Arc::clone(&self.handles.health),
             up,
             sent: 0,
         };
@@ -328,9 +335,10 @@ fn pause(heartbeat: Duration) -> Duration {
     (heartbeat / 2).mul_f64(rand::rng().random_range(0.8..1.0))
 }
 
-/// Sends what the outbox has, and a heartbeat where it has nothing for a while.
+/// Sends the outbox's messages, and a heartbeat with the node's evidence when that is due or the outbox is idle.
 struct Writer {
     outbox: Arc<Outbox>,
+    health: Arc<NodeHealth>,
     up: mpsc::Sender<AgentMessage>,
     /// Messages since hello.
     sent: u64,
@@ -338,20 +346,26 @@ struct Writer {
 
 impl Writer {
     async fn run(&mut self, heartbeat: watch::Receiver<Duration>) -> SessionError {
+        let mut evidence_due = Instant::now();
         loop {
             while let Some(message) = self.outbox.next(self.sent + 1) {
                 if self.send(message).await.is_err() {
                     return SessionError::Closed;
                 }
             }
+            let due = evidence_due.min(Instant::now() + pause(*heartbeat.borrow()));
             tokio::select! {
-                () = self.outbox.changed() => tokio::time::sleep(COALESCE).await,
-                () = tokio::time::sleep(pause(*heartbeat.borrow())) => {
-                    let message = AgentMessage { message: Some(Up::Heartbeat(Heartbeat {})) };
+                biased;
+                () = tokio::time::sleep_until(due) => {
+                    evidence_due = Instant::now() + EVIDENCE_EVERY;
+                    let evidence = Some(self.health.evidence.evidence(clock::now()));
+                    let message = AgentMessage { message: Some(Up::Heartbeat(Heartbeat { evidence })) };
                     if self.send(message).await.is_err() {
                         return SessionError::Closed;
                     }
                 }
+                () = self.outbox.changed() => tokio::time::sleep(COALESCE).await,
+                () = self.health.evidence.changed() => evidence_due = evidence_due.min(Instant::now() + EVIDENCE_DEBOUNCE),
             }
         }
     }

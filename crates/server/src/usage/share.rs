@@ -56,6 +56,7 @@ impl Queue {
                 None => {
                     messages.push(SharedUsage {
                         reports: vec![report],
+                        evidence: Vec::new(),
                     });
                     bytes = size;
                 }

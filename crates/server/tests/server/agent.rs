@@ -94,7 +94,7 @@ impl Agent {
     }
 
     pub(crate) async fn heartbeat(&self) {
-        self.send(Up::Heartbeat(Heartbeat {})).await;
+        self.send(Up::Heartbeat(Heartbeat::default())).await;
     }
 
     pub(crate) async fn send(&self, message: Up) {
