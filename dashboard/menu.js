@@ -43,6 +43,13 @@ export const VIEWS = [
     spans: true,
     load: async () => (await import("./views/activity.js")).activityView,
   },
+  {
+    name: "notifications",
+    title: "Notifications",
+    group: "Site",
+    needs: "Secret",
+    load: async () => (await import("./views/notifications.js")).notificationsView,
+  },
   { name: "deploy", title: "Deploy", load: async () => (await import("./views/deploy.js")).deployView },
   {
     name: "account",

@@ -194,6 +194,16 @@ export interface Finding {
   problem: string;
   remedy: string;
   subject: Reference | null;
+  code: string;
+  severity: "critical" | "warning";
+  since: string | null;
+}
+
+export interface Receiver {
+  name: string;
+  kind?: string;
+  origin?: string;
+  error?: string;
 }
 
 export interface Member extends Verdict {
@@ -215,6 +225,7 @@ export interface Group {
 
 export interface Overview {
   attention: Page<Finding>;
+  silenced: Finding[];
   groups: Page<Group>;
   cluster: {
     nodes: number;
@@ -271,6 +282,7 @@ export interface Queries {
   changes: { changes: Change[]; omitted: number; gaps: { from: string; to: string }[] };
   describe: string;
   nodes: { items: FilledNode[]; total: number };
+  receivers: Receiver[];
   revision: number;
   summary: string;
   usage: Point[];

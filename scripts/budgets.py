@@ -13,7 +13,7 @@ from pathlib import Path
 from common import output
 from nextest import ONE_BUILD, OPERATOR, Workspace
 
-TEST_PROGRAMS_MAX = 94
+TEST_PROGRAMS_MAX = 95
 # Code and constants of the unoptimized program, which compile time and the size of a release follow.
 PROGRAM_MIB_MAX = 200
 DECODING_CRATES = {"skep_api", "skep_state"}

@@ -36,12 +36,13 @@ export function overviewView({ namespace, signal }) {
   }
   const search = searchBox("Find an application");
   const load = async () => {
-    const { attention, groups, cluster } = await query("overview", {
+    const { attention, silenced, groups, cluster } = await query("overview", {
       namespace,
       search: search.value.trim().toLowerCase(),
     });
     const place = namespace || (cluster ? "" : "your namespaces");
-    return [findings(attention, place), applications(groups), cluster && facts(cluster)];
+    const quiet = silenced.map(({ problem }) => h("p", { class: "callout idle" }, "Silenced: ", prose(problem)));
+    return [findings(attention, place), quiet, applications(groups), cluster && facts(cluster)];
   };
   const charts = live(signal, () => usageCharts({ kind: "pods", namespace }));
   return [
@@ -77,9 +78,15 @@ function findings({ items, total }, place) {
 }
 
 /** @param {Finding} finding */
-function finding({ problem, remedy, subject }) {
+function finding({ problem, remedy, subject, code, severity, since }) {
   const text = subject ? h("a", { href: subjectHref(subject) }, prose(problem)) : h("strong", {}, prose(problem));
-  return h("li", {}, text, h("small", {}, prose(remedy)));
+  return h(
+    "li",
+    {},
+    text,
+    h("small", {}, prose(remedy)),
+    h("small", { class: "code" }, `${code}, ${severity}`, since && `, for ${age(since)}`),
+  );
 }
 
 /** @param {NonNullable<Finding["subject"]>} subject */

@@ -57,12 +57,13 @@ async function findsProblems({ page, isAdmin, look }) {
 async function agreesWithStatus(page, part) {
   const deadline = Date.now() + 60_000;
   for (;;) {
-    /** @type {{problem: string, remedy: string}[]} */
+    /** @type {{problem: string, remedy: string, code: string}[]} */
     const findings = (await read("status")).attention.findings;
     const expected = findings
       .filter(({ problem }) => problem.includes(part))
-      .map(({ problem, remedy }) => (problem + remedy).replaceAll("`", ""));
-    const shown = await page.locator(".attention li").allTextContents();
+      .map(({ problem, remedy, code }) => (problem + remedy + code).replaceAll("`", ""));
+    const items = await page.locator(".attention li").allTextContents();
+    const shown = items.map((text) => text.replace(/, (critical|warning), for \w+$/, ""));
     if (isDeepStrictEqual(shown, expected) || Date.now() > deadline) return assert.deepEqual(shown, expected);
   }
 }

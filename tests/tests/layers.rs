@@ -42,7 +42,7 @@ const SERVER: &[&str] = &[
     "run offline seal",
     "listeners dashboard hooks rest grpc metrics",
     "tasks",
-    "agent_sessions telemetry alerts write dynamic_admission image_policy pod_security images usage history read outbound streams agent_registry network",
+    "agent_sessions telemetry verdict alerts write dynamic_admission image_policy pod_security images usage history read outbound streams agent_registry network",
     "authorize login join members format membership identity shared_settings peers",
     "client_process replica config audit clock stamp shares blocking failure error",
 ];
@@ -56,7 +56,7 @@ const AGENT: &[&str] = &[
 ];
 
 /// Crates without side effects: the same input gives the same output.
-const PURE: [&str; 17] = [
+const PURE: [&str; 18] = [
     "access",
     "admission",
     "admission-pod-security",
@@ -70,6 +70,7 @@ const PURE: [&str; 17] = [
     "net-plan",
     "observe-alerts",
     "observe-metrics",
+    "observe-verdict",
     "proto",
     "scheduler",
     "state",

@@ -118,6 +118,11 @@ pub(crate) fn set_aside(state: &State) -> Vec<Incident> {
 }
 
 impl Incident {
+    /// Its task and its object, which stay the same while it lasts.
+    pub fn name(&self) -> String {
+        format!("{} {}", self.task, self.subject)
+    }
+
     pub(crate) fn is_of(&self, step: Step<'_>) -> bool {
         self.key.as_ref() == step.key && self.task == step.task
     }

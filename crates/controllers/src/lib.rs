@@ -85,7 +85,7 @@ pub use replacement::{Replacement, keep_up, replaceable, replacement};
 pub use replicated::Replicated;
 pub use rollout::checks;
 pub use settings::{Rebalancing, Settings, heartbeat};
-pub use status_warnings::status_warnings;
+pub use status_warnings::{stale_secrets, status_warnings, unserved};
 pub use step::Step;
 pub use transaction::Transaction;
 

@@ -1,7 +1,9 @@
-//! The warnings of `skep status` about privileges, ports, routes and secrets.
+//! The objects that `skep status` names for their privileges, or because they are not served as they are written.
 
 use skep_admission::privileges;
-use skep_api::{Condition, ConditionStatus, ConfigMap, Kind, Node, Object, secret_operators::OperatorKind};
+use skep_api::{
+    Condition, ConditionStatus, ConfigMap, Kind, Node, Object, ObjectKey, secret_operators::OperatorKind,
+};
 use skep_net_plan::dns_config::DnsConfig;
 use skep_state::State;
 
@@ -9,31 +11,55 @@ use crate::{attachment, gateway};
 
 /// One line for each object with a privilege that its namespace does not grant, or that is not served as it is written.
 pub fn status_warnings(state: &State) -> Vec<String> {
-    let mut lines = gateway::warnings(state);
-    lines.extend(attachment::warnings(state));
-    lines.extend(dns_warning(state));
-    lines.extend(secret_warnings(state));
+    let gateways = gateway::warnings(state).into_iter();
+    let mut lines = Vec::from_iter(gateways.map(|(name, _, problem)| format!("{name}: {problem}")));
+    lines.extend(attachment::warnings(state).map(|(key, problem)| format!("Pod {key}: {problem}")));
+    lines.extend(dns_warning(state).map(|problem| format!("ConfigMap {}: {problem}", DnsConfig::key())));
+    lines.extend(stale_secrets(state).map(|object| {
+        let (kind, key) = (object.kind(), object.key());
+        format!(
+            "{kind} {key}: cannot fill its Secret: see `skep get {} -A -o wide`",
+            kind.qualified()
+        )
+    }));
     privileges::warnings(state, lines)
+}
+
+/// The objects that are not served as they are written, each with its problem. For routes, see [`crate::broken_routes()`].
+pub fn unserved(state: &State) -> Vec<(Kind, ObjectKey, String)> {
+    let objects = [Kind::Service, Kind::Ingress]
+        .into_iter()
+        .flat_map(|kind| state.objects(kind, None));
+    let of_object =
+        |object: &Object| Some((object.kind(), object.key(), privileges::unserved(state, object)?));
+    let mut found = Vec::from_iter(objects.filter_map(|object| of_object(object)));
+    let gateways = gateway::warnings(state)
+        .into_iter()
+        .filter(|(name, ..)| !name.kind.is_route());
+    found.extend(gateways.map(|(_, object, problem)| (object.kind, object.metadata.key(), problem)));
+    found.extend(attachment::warnings(state).map(|(key, problem)| (Kind::Pod, key, problem)));
+    found.extend(dns_warning(state).map(|problem| (Kind::ConfigMap, DnsConfig::key(), problem)));
+    found
 }
 
 /// An earlier release has stored any content, and its agents ignore the map.
 fn dns_warning(state: &State) -> Option<String> {
     let key = DnsConfig::key();
     if let Err(error) = DnsConfig::of(state.get::<ConfigMap>(&key)?) {
-        return Some(format!("ConfigMap {key}: has no effect: {error}"));
+        return Some(format!("has no effect: {error}"));
     }
     let node = state.list::<Node>(None).find(|node| {
         node.older_agent_format()
             .is_some_and(|format| format < DnsConfig::SINCE)
     })?;
     Some(format!(
-        "ConfigMap {key}: has no effect on node {}: upgrade skep there",
+        "has no effect on node {}: upgrade skep there",
         node.metadata.name
     ))
 }
 
-/// A Secret that is no longer filled goes stale unnoticed. The reason is left to the object, which fewer users may read.
-fn secret_warnings(state: &State) -> impl Iterator<Item = String> {
+/// The ExternalSecrets and SealedSecrets that cannot fill their Secrets.
+pub fn stale_secrets(state: &State) -> impl Iterator<Item = &Object> {
     let served = [
         OperatorKind::ExternalSecret.kind(),
         OperatorKind::SealedSecret.kind(),
@@ -44,14 +70,7 @@ fn secret_warnings(state: &State) -> impl Iterator<Item = String> {
         .chain([Kind::ExternalSecret, Kind::SealedSecret])
         .flat_map(move |kind| state.objects(kind, None))
         .filter(|object| fails_to_sync(object))
-        .map(|object| {
-            let kind = object.kind();
-            format!(
-                "{kind} {}: cannot fill its Secret: see `skep get {} -A -o wide`",
-                object.key(),
-                kind.qualified()
-            )
-        })
+        .map(|object| &**object)
 }
 
 fn fails_to_sync(object: &Object) -> bool {

@@ -1,86 +1,122 @@
-//! [`Attention`]: a list of findings, each with its remedy.
+//! [`Finding`]: something that needs a person, as a value.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use skep_api::{Kind, ObjectKey};
+use skep_api::{Kind, ObjectKey, Resource, Time};
 
-const FINDINGS_MAX: usize = 20;
-const PROBLEM_CHARS_MAX: usize = 400;
+use crate::{Code, Severity};
 
-/// The verdict on a cluster.
+const TEXT_CHARS_MAX: usize = 400;
+
+/// Something that needs a person. From a server of 1.0.0 it has only a problem and a remedy.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct Attention {
-    /// The number of findings; 0 if all is well.
-    pub total: usize,
-    /// The first 20.
-    pub findings: Vec<Finding>,
-}
-
-/// Something that needs a person.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
+#[serde(default, rename_all = "camelCase")]
 pub struct Finding {
-    /// One line that begins with its subject.
+    /// The name of a [`Code`], which a later release may have added.
+    pub code: String,
+    /// That of the code.
+    pub severity: Severity,
+    /// Such as `cluster`, `server/m1`, `node/m2` or `deployment/shop/web`.
+    pub subject: String,
+    /// Which part of the subject, if it may have several with this code.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub part: String,
+    /// Its start as far as it is recorded, else when the server first saw it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub since: Option<Time>,
+    /// The cause, in one line that begins with the subject.
     pub problem: String,
     /// The next step.
     pub remedy: String,
-    /// The object that it is about; `None` for the servers, and once the finding has left the server.
+    /// The [`Finding::id`] of the machine's fault that probably explains this one.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub caused_by: String,
+    /// Set while a silence covers it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub silenced_until: Option<Time>,
+    /// The subject, if it is an object; `None` once the finding has left the server.
     #[serde(skip)]
-    pub subject: Option<(Kind, ObjectKey)>,
+    pub object: Option<(Kind, ObjectKey)>,
+    /// The machine on which it shows; empty if that is not known.
+    #[serde(skip)]
+    pub(crate) machine: String,
 }
 
-impl Attention {
-    /// Adds a finding about no object.
-    pub fn add(&mut self, problem: impl fmt::Display, remedy: impl fmt::Display) {
-        self.push(Finding::new(None, problem, remedy));
-    }
-
-    fn push(&mut self, finding: Finding) {
-        self.total += 1;
-        if self.findings.len() < FINDINGS_MAX {
-            self.findings.push(finding);
-        }
-    }
+/// The thing that a finding is about.
+#[derive(Clone, Debug)]
+pub enum Subject<'a> {
+    /// No single server or object.
+    Cluster,
+    /// A server, by its name.
+    Server(&'a str),
+    /// An object.
+    Object(Kind, ObjectKey),
 }
 
-impl FromIterator<Finding> for Attention {
-    fn from_iter<I: IntoIterator<Item = Finding>>(findings: I) -> Self {
-        let mut attention = Self::default();
-        findings.into_iter().for_each(|finding| attention.push(finding));
-        attention
+impl<K: Resource> From<&K> for Subject<'_> {
+    fn from(object: &K) -> Self {
+        Self::Object(K::KIND, object.key())
     }
 }
 
 impl Finding {
-    /// Messages come from pods and other programs too, and must not pass for further lines.
+    /// Texts come from pods and other programs too, and must not pass for further lines.
     pub fn new(
-        subject: Option<(Kind, ObjectKey)>,
+        code: Code,
+        subject: Subject<'_>,
         problem: impl fmt::Display,
         remedy: impl fmt::Display,
     ) -> Self {
-        let problem = problem.to_string().replace(char::is_control, " ");
+        let (subject, machine, object) = match subject {
+            Subject::Cluster => ("cluster".to_owned(), String::new(), None),
+            Subject::Server(name) => (format!("server/{name}"), name.to_owned(), None),
+            Subject::Object(kind, key) => {
+                let machine = String::from_iter((kind == Kind::Node).then_some(key.name.as_str()));
+                (format!("{}/{key}", kind.singular()), machine, Some((kind, key)))
+            }
+        };
         Self {
-            problem: problem.chars().take(PROBLEM_CHARS_MAX).collect(),
-            remedy: remedy.to_string(),
-            subject,
+            code: code.name().to_owned(),
+            severity: code.severity(),
+            subject: line(&subject),
+            problem: line(&problem),
+            remedy: line(&remedy),
+            object,
+            machine,
+            ..Self::default()
         }
+    }
+
+    /// The same while the finding lasts, whatever its words: such as `DiskFailing node/m1 /srv`.
+    pub fn id(&self) -> String {
+        let id = format!("{} {} {}", self.code, self.subject, self.part);
+        id.trim_end().to_owned()
+    }
+
+    /// Its place in the order of causes and effects; codes of later releases come last.
+    pub(crate) fn rank(&self) -> usize {
+        Code::parse(&self.code).map_or(usize::MAX, |code| code as usize)
+    }
+
+    /// Names the part of the subject.
+    pub fn of_part(&mut self, part: &str) -> &mut Self {
+        self.part = line(&part);
+        self
+    }
+
+    pub(crate) fn began(&mut self, since: Option<Time>) -> &mut Self {
+        self.since = since.map(Time::whole_secs);
+        self
+    }
+
+    pub(crate) fn on(&mut self, machine: &str) -> &mut Self {
+        machine.clone_into(&mut self.machine);
+        self
     }
 }
 
-impl fmt::Display for Attention {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.total == 0 {
-            return writeln!(f, "OK: nothing needs attention");
-        }
-        writeln!(f, "NEEDS ATTENTION ({})", self.total)?;
-        for Finding { problem, remedy, .. } in &self.findings {
-            writeln!(f, "  {problem}\n    -> {remedy}")?;
-        }
-        match self.total.saturating_sub(self.findings.len()) {
-            0 => Ok(()),
-            more => writeln!(f, "  and {more} more"),
-        }
-    }
+fn line(text: &dyn fmt::Display) -> String {
+    let text = text.to_string().replace(char::is_control, " ");
+    text.chars().take(TEXT_CHARS_MAX).collect()
 }

@@ -57,7 +57,7 @@ pub fn unready_pod<'a>(state: &'a State, workload: &Object) -> Option<&'a Pod> {
 }
 
 /// The problem of a failing workload, and the pod that shows it.
-pub(super) fn workload_problem<'a>(
+pub(crate) fn workload_problem<'a>(
     state: &'a State,
     workload: &Object,
     now: Time,
@@ -78,7 +78,7 @@ pub(super) fn workload_problem<'a>(
 }
 
 /// A container that runs between two crashes, and how it has last failed.
-pub(super) fn relapse(pod: &Pod, now: Time) -> Option<(&str, String)> {
+pub(crate) fn relapse(pod: &Pod, now: Time) -> Option<(&str, String)> {
     let containers = pod.status.container_statuses.iter();
     let mut restarted = containers.filter(|container| container.restart_count >= RESTARTS_MIN);
     restarted.find_map(|container| {
@@ -92,7 +92,7 @@ pub(super) fn relapse(pod: &Pod, now: Time) -> Option<(&str, String)> {
 }
 
 /// A pod's controller, or the Deployment above that; the pod itself without one.
-pub(super) fn workload_of(state: &State, pod: &Pod) -> (Kind, ObjectKey) {
+pub(crate) fn workload_of(state: &State, pod: &Pod) -> (Kind, ObjectKey) {
     let controller = |meta: &ObjectMeta| {
         state
             .by_uid(&meta.controller()?.uid)

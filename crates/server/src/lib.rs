@@ -47,6 +47,7 @@ mod streams;
 mod tasks;
 mod telemetry;
 mod usage;
+mod verdict;
 mod write;
 
 pub use audit::AuditConfig;

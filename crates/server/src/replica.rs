@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use skep_controllers::Settings;
+use skep_observe_evidence::Ledger;
 use skep_state::{Change, Entry, Outcome, State};
 use skep_store::{ProposeError, Store};
 use tokio::sync::watch;
@@ -17,6 +18,8 @@ pub(crate) struct Replica {
     pub settings: Settings,
     /// Cancelled when the server stops: ends everything that waits for changes.
     pub shutdown: CancellationToken,
+    /// The evidence of this server's parts.
+    pub evidence: Ledger,
 }
 
 impl Replica {

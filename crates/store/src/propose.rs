@@ -201,7 +201,7 @@ impl Inner {
         Ok(())
     }
 
-    fn check_free_space(&self, bytes: usize) -> Result<(), ProposeError> {
+    pub(crate) fn check_free_space(&self, bytes: usize) -> Result<(), ProposeError> {
         let config = &self.config;
         let needed = config.free_bytes_min;
         match space::free_bytes(&config.dir) {

@@ -59,8 +59,9 @@ pub fn warnings(state: &State, of_gateways: Vec<String>) -> Vec<String> {
     lines
 }
 
-fn problem(state: &State, hosts: &Hosts<'_>, object: &Object) -> Option<String> {
-    let unserved = match object {
+/// Why a Service or an Ingress is not served as it is written.
+pub fn unserved(state: &State, object: &Object) -> Option<String> {
+    match object {
         Object::Service(one) => service::reserved(state, &[], one)
             .first()
             .map(ToString::to_string)
@@ -68,8 +69,12 @@ fn problem(state: &State, hosts: &Hosts<'_>, object: &Object) -> Option<String> 
         Object::Ingress(one) if serves(state, one) => {
             nginx::unknown_guards(one).next().map(ingress::closed_by)
         }
-        _ => crate::marks::in_template(object),
-    };
+        _ => None,
+    }
+}
+
+fn problem(state: &State, hosts: &Hosts<'_>, object: &Object) -> Option<String> {
+    let unserved = unserved(state, object).or_else(|| crate::marks::in_template(object));
     unserved.or_else(|| {
         // Each stack that an administrator deploys has its ports at 127.0.0.1, and an alias is named with its Ingress.
         let mut privileges = ungranted(state, hosts, object).into_iter();

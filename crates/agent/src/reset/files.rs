@@ -43,6 +43,7 @@ const SERVER: &[&str] = &[
     "history",
     "telemetry",
     "clock",
+    "notified",
     "reconciling",
     "space",
     "seal.key",

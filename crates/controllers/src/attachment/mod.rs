@@ -64,7 +64,7 @@ impl Controller for AttachmentController {
 }
 
 /// One line for each pod that waits for a second interface, for `skep status`.
-pub(crate) fn warnings(state: &State) -> impl Iterator<Item = String> {
+pub(crate) fn warnings(state: &State) -> impl Iterator<Item = (ObjectKey, String)> {
     pods(state).filter(|pod| is_active(pod)).filter_map(|pod| {
         let problem = match Assignment::of(pod)? {
             Assignment::Waiting(why) => why,
@@ -72,7 +72,7 @@ pub(crate) fn warnings(state: &State) -> impl Iterator<Item = String> {
             Assignment::Interfaces(_) if pod.is_ready() => return None,
             Assignment::Interfaces(_) => report(pod, ConditionStatus::False)?.to_owned(),
         };
-        Some(format!("Pod {}: {problem}", pod.key()))
+        Some((pod.key(), problem))
     })
 }
 

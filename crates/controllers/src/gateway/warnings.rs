@@ -8,8 +8,8 @@ use skep_state::State;
 
 use super::conditions::listed;
 
-/// One line for each object that is not served as it is written.
-pub(crate) fn warnings(state: &State) -> Vec<String> {
+/// The objects that are not served as they are written, each with its name and its problem.
+pub(crate) fn warnings(state: &State) -> Vec<(skep_net_gateway::Name, &CustomObject, String)> {
     let line = |name: skep_net_gateway::Name| {
         let object = name.get(state)?;
         let problem = match name.kind {
@@ -17,7 +17,7 @@ pub(crate) fn warnings(state: &State) -> Vec<String> {
             GatewayKind::BackendTlsPolicy => of_entries(listed(object, "ancestors")),
             _ => of_route(state, object),
         };
-        Some(format!("{name}: {}", problem?))
+        Some((name, object, problem?))
     };
     skep_net_gateway::all(state)
         .into_iter()

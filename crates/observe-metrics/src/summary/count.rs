@@ -3,17 +3,14 @@
 use std::collections::BTreeSet;
 
 use skep_api::{
-    BackupSchedule, Certificate, Ingress, Kind, Namespace, NetworkPolicy, Node, NodeCondition,
+    BackupSchedule, Certificate, Condition, Ingress, Kind, Namespace, NetworkPolicy, Node, NodeCondition,
     NodeConditionType, NodePool, Object, ObjectKey, PersistentVolume, PersistentVolumeClaim, Pod, PodPhase,
     PolicyType, Resource, ResourceList, Service, Time, health, stack::Ending, well_known,
 };
 use skep_net_plan::policy::ClusterPolicy;
 use skep_state::State;
 
-use super::{
-    Backups, Cost, Counts, EngineGroup, Expiry, FullDisk, Health, Policies, Security, Summary, Utilization,
-    shutdown::is_suspended,
-};
+use super::{Backups, Cost, Counts, EngineGroup, Health, Policies, Security, Summary, Utilization};
 use crate::{Window, prometheus::float};
 
 const HOURS_PER_MONTH: f64 = 730.0;
@@ -102,26 +99,21 @@ impl Summary {
             policies: policies(state),
             security: Some(Security::of(state, now)),
             cost: cost(state, &awake),
-            ..Self::vitals(state, window, now)
+            ..Self::vitals(state, now)
         };
         summary.measure(state, window, &awake, now);
         summary
     }
 
-    /// Only backups, full disks and Certificates, whose cost does not grow with the number of pods.
-    pub fn vitals(state: &State, window: &Window, now: Time) -> Self {
+    /// Only backups and Certificates, whose cost does not grow with the number of pods.
+    pub fn vitals(state: &State, now: Time) -> Self {
         let mut summary = Self {
             backups: state.list(None).map(|schedule| backups(schedule, now)).collect(),
-            full_disks: FullDisk::all(state, window, now),
             ..Self::default()
         };
         for certificate in state.list::<Certificate>(None) {
             if let Some(not_after) = certificate.status.not_after {
-                summary.note_expiry(
-                    format!("{}{}", Expiry::OF_OBJECT, certificate.key()),
-                    not_after,
-                    now,
-                );
+                summary.note_expiry(format!("certificate {}", certificate.key()), not_after, now);
             }
         }
         summary
@@ -282,12 +274,19 @@ fn pool_of<'a>(state: &'a State, node: &Node) -> Option<&'a NodePool> {
 }
 
 /// Without those that are powered off on purpose.
-pub(super) fn awake_nodes(state: &State) -> impl Iterator<Item = &Node> {
+pub fn awake_nodes(state: &State) -> impl Iterator<Item = &Node> {
     state
         .list::<Node>(None)
         .filter(|node| pool_of(state, node).is_none_or(|pool| !pool.is_asleep(&node.metadata.name)))
 }
 
-pub(super) fn is_failing(workload: &Object) -> bool {
+/// True if a workload lacks available pods, or its rollout has failed.
+pub fn is_failing(workload: &Object) -> bool {
     workload.health() >= health::Health::Unavailable
+}
+
+/// True if the pod is stopped until its node is back.
+pub fn is_suspended(pod: &Pod) -> bool {
+    let ready = Condition::find(&pod.status.conditions, "Ready");
+    !pod.is_terminal() && ready.is_some_and(|ready| ready.reason == Node::SHUTDOWN)
 }

@@ -2,10 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use skep_api::{Kind, Node, NodeCondition, NodeConditionType, ObjectKey, Resource, Time, VolumeLimit};
+use skep_api::{Node, ObjectKey, Time, VolumeLimit};
 use skep_state::State;
 
-use super::Finding;
 use crate::Window;
 
 /// Five points before a node begins to evict pods.
@@ -21,14 +20,6 @@ pub struct Space {
     pub used_bytes: u64,
     /// `None` for a volume whose size is not enforced.
     pub free_bytes: Option<u64>,
-}
-
-/// A node or claim that runs out of space.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct FullDisk {
-    kind: Kind,
-    key: ObjectKey,
-    percent: u64,
 }
 
 impl Space {
@@ -73,51 +64,5 @@ impl Space {
             .saturating_mul(100)
             .checked_div(self.used_bytes.saturating_add(free_bytes))?;
         (percent >= FULL_PERCENT).then_some(percent)
-    }
-}
-
-impl FullDisk {
-    /// Without the nodes under disk pressure, which have their own finding.
-    pub(super) fn all(state: &State, window: &Window, now: Time) -> Vec<Self> {
-        let nodes = state
-            .list::<Node>(None)
-            .filter(|node| !NodeCondition::is_true(&node.status.conditions, NodeConditionType::DiskPressure))
-            .filter_map(|node| {
-                Self::of(
-                    Kind::Node,
-                    node.key(),
-                    Space::of_node(window, &node.metadata.name, now)?,
-                )
-            });
-        let claims = Space::of_claims(state, window, now)
-            .into_iter()
-            .filter_map(|(key, space)| Self::of(Kind::PersistentVolumeClaim, key, space));
-        nodes.chain(claims).collect()
-    }
-
-    fn of(kind: Kind, key: ObjectKey, space: Space) -> Option<Self> {
-        space.full_percent().map(|percent| Self { kind, key, percent })
-    }
-
-    pub(super) fn finding(&self) -> Finding {
-        let Self { kind, key, percent } = self;
-        let ObjectKey { namespace, name } = key;
-        let subject = Some((*kind, key.clone()));
-        if *kind == Kind::Node {
-            let remedy =
-                "free some space before it evicts pods; `skep volume usage -A` shows the sizes of volumes";
-            return Finding::new(
-                subject,
-                format_args!("node {name}: its disk is {percent}% full"),
-                remedy,
-            );
-        }
-        Finding::new(
-            subject,
-            format_args!("claim {key}: its volume is {percent}% full"),
-            format_args!(
-                "delete files, or raise spec.resources.requests.storage: skep edit pvc {name} -n {namespace}"
-            ),
-        )
     }
 }

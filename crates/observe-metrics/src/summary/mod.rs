@@ -1,14 +1,10 @@
 //! [`Summary`]: a cluster at a glance, as `skep status` shows it.
 
-mod attention;
 mod count;
 mod disks;
 mod engines;
-mod finding;
-mod obstacle;
 mod plural;
 mod security;
-mod shutdown;
 mod text;
 
 use std::collections::BTreeMap;
@@ -17,10 +13,9 @@ use serde::{Deserialize, Serialize};
 use skep_api::Time;
 
 pub use self::{
-    disks::{FullDisk, Space},
+    count::{awake_nodes, is_failing, is_suspended},
+    disks::Space,
     engines::EngineGroup,
-    finding::{Attention, Finding},
-    obstacle::{pod_obstacle, unready_pod},
     security::Security,
 };
 
@@ -31,8 +26,6 @@ pub type Counts = BTreeMap<String, u64>;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Summary {
-    /// The verdict; set by [`Summary::judge`], and `None` from a server of an earlier release.
-    pub attention: Option<Attention>,
     /// By pool; the empty name counts the nodes without one.
     pub nodes: Counts,
     /// Without the nodes that are powered off on purpose.
@@ -68,15 +61,6 @@ pub struct Summary {
     /// The volumes of claims that have only one current copy, by its node. The paths of a stack count as one.
     #[serde(skip_serializing_if = "Counts::is_empty")]
     pub sole_copies: Counts,
-    /// Clients get these as findings.
-    #[serde(skip)]
-    pub full_disks: Vec<FullDisk>,
-    /// Findings about the backends of Ingresses and routes, and about TLS Secrets that no Certificate renews; set by the server.
-    #[serde(skip)]
-    pub route_findings: Vec<Finding>,
-    /// Set by the server; empty in a cluster that no other machine can join.
-    #[serde(skip)]
-    pub server_names: Vec<String>,
     /// One for each BackupSchedule.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub backups: Vec<Backups>,
@@ -196,15 +180,6 @@ impl StoreHealth {
     /// How many more voters may fail; `None` if they are not known.
     fn spare(&self) -> Option<u64> {
         Some((self.voters.total.checked_sub(1)? / 2).saturating_sub(self.voters.failing))
-    }
-}
-
-impl Expiry {
-    /// Begins the subject of a Certificate or a TLS Secret, which has a finding of its own.
-    pub const OF_OBJECT: &str = "certificate ";
-
-    fn is_of_object(&self) -> bool {
-        self.subject.starts_with(Self::OF_OBJECT)
     }
 }
 

@@ -14,9 +14,6 @@ use super::{
 
 impl Display for Summary {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        if let Some(attention) = &self.attention {
-            writeln!(f, "{attention}")?;
-        }
         writeln!(f, "Nodes: {}", self.nodes_line())?;
         self.engines.iter().try_for_each(|group| group.fmt(f))?;
         writeln!(f, "Pods: {}", self.pods_line())?;

@@ -2,10 +2,8 @@
 #![expect(clippy::unwrap_used, reason = "in a test, what must work is unwrapped")]
 
 mod advice;
-mod attention;
 mod kernel;
 mod prometheus;
-mod shutdown;
 mod summary;
 mod window;
 

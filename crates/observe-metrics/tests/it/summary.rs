@@ -156,68 +156,21 @@ fn a_claim_is_named_until_its_move_has_ended() {
 }
 
 #[test]
-fn the_verdict_comes_first_and_each_finding_has_its_remedy() {
-    let verdict = |objects: Vec<Object>| {
-        let state = state(objects);
-        let mut summary = Summary::of(&state, &Window::default(), at(90_000));
-        summary.judge(&state, at(90_000));
-        summary.to_string().split("\nNodes:").next().unwrap().to_owned()
-    };
-    let schedule = |name, seconds, error: &str| {
-        let attempt = json!({"time": at(seconds), "error": error});
-        object::<skep_api::BackupSchedule>(
-            name,
-            json!({"spec": {"schedule": "@hourly"}, "status": {"lastAttempt": attempt, "lastSuccess": attempt}}),
-        )
-    };
-    assert_eq!(
-        verdict(vec![schedule("fresh", 89_000, "")]),
-        "OK: nothing needs attention\n"
-    );
-    expect![[r#"
-        NEEDS ATTENTION (4)
-          BackupSchedule failing: its last attempt has failed: no room OK: nothing needs attention
-            -> mend that, then: skep backup now failing
-          BackupSchedule late: a backup is 24h overdue
-            -> see whether the server of spec.server runs
-          claim default/data: its volume is gone
-            -> skep backup restore failing -n default
-          Deployment default/web: 0 of 2 pods are available
-            -> skep describe deployments web -n default
-    "#]]
-    .assert_eq(&verdict(vec![
-        schedule("failing", 89_000, "no room\nOK: nothing needs attention"),
-        schedule("late", 0, ""),
-        object::<PersistentVolumeClaim>("data", json!({"status": {"phase": "Lost"}})),
-        deployment("web", 2).object(),
-    ]));
-    let lost = verdict(vec![
-        schedule("a", 88_000, ""),
-        schedule("newest", 89_000, ""),
-        schedule("z", 88_500, ""),
-        object::<PersistentVolumeClaim>("data", json!({"status": {"phase": "Lost"}})),
+fn a_suspended_pod_does_not_count_as_running() {
+    let mut stopped = pod("stopped").node("a").running().build();
+    stopped.status.conditions = vec![skep_api::Condition::new(
+        "Ready",
+        skep_api::ConditionStatus::False,
+        skep_api::Node::SHUTDOWN,
+        "",
+    )];
+    let state = state([
+        Object::from(stopped),
+        pod("starting").node("b").running().object(),
     ]);
-    assert!(lost.contains("skep backup restore newest -n default"), "{lost}");
-}
-
-#[test]
-fn a_limit_that_is_not_enforced_needs_attention_once_a_pod_states_it() {
-    let verdict = |resource: &str| {
-        let mut board = node("board").build();
-        board
-            .status
-            .conditions
-            .extend(Limit::condition(&[Limit::Memory, Limit::Pids]));
-        let mut web = pod("web").node("board").ready().build();
-        web.spec.containers[0]
-            .resources
-            .limits
-            .insert(resource.to_owned(), "8".parse().unwrap());
-        let state = state([Object::from(board), Object::from(web)]);
-        let mut summary = Summary::of(&state, &Window::default(), at(0));
-        summary.judge(&state, at(0));
-        summary.to_string()
-    };
-    assert!(verdict("cpu").contains("nothing needs attention"));
-    assert!(verdict("memory").contains("cgroup_enable=memory"));
+    let text = Summary::of(&state, &Window::default(), at(0)).to_string();
+    assert!(
+        text.contains("1 running (1 not ready), 1 stopped by a shutdown, 0 pending"),
+        "{text}"
+    );
 }

@@ -1,106 +1,213 @@
-//! The findings about workloads and their pods.
+//! The findings about workloads and their pods, whoever owns them.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 
-use skep_api::{Condition, ConditionStatus, Kind, Pod, Resource, ResourceHealthStatus, Time, rollout};
+use skep_api::{
+    Condition, CronJob, Job, Kind, Node, Object, ObjectKey, Pod, PodPhase, Resource, ResourceHealthStatus,
+    Time, duration::human, health::Health, rollout, stack::Ending,
+};
 use skep_net_plan::attachment::ATTACHED;
+use skep_observe_metrics::summary::{is_failing, is_suspended};
 use skep_state::State;
 
-use super::{Findings, describe};
-use crate::summary::{
-    Finding,
-    count::is_failing,
+use super::{Findings, describe, failing};
+use crate::{
+    Code, Subject,
     obstacle::{pod_obstacle, relapse, workload_of, workload_problem},
 };
 
-impl Findings {
-    pub(super) fn add_devices(&mut self, pod: &Pod) {
-        let containers = pod.status.container_statuses.iter();
-        let mut allocated = containers.flat_map(|status| &status.allocated_resources_status);
-        let failed = allocated.find(|one| {
-            one.resources
-                .iter()
-                .any(|device| device.health == ResourceHealthStatus::Unhealthy)
-        });
-        if let Some(resource) = failed.filter(|_| !pod.is_terminal() && !pod.metadata.is_deleting()) {
-            self.about(
-                pod,
-                format_args!(
-                    "Pod {}: its {} is unplugged or unhealthy",
-                    pod.key(),
-                    resource.name
-                ),
-                format_args!(
-                    "check the hardware, and its plug-in: skep describe node {}",
-                    pod.spec.node_name
-                ),
-            );
-        }
-    }
+/// A workload counts as starting for this long.
+const WORKLOAD_START: Duration = Duration::from_mins(5);
 
-    pub(super) fn add_workloads(&mut self, state: &State, now: Time) {
-        // These wait for another service, whose finding is their cause.
-        let mut gated = Vec::new();
-        for kind in [Kind::Deployment, Kind::StatefulSet, Kind::DaemonSet] {
-            for object in state.objects(kind, None).filter(|object| is_failing(object)) {
-                let key = object.key();
-                let (problem, pod) = workload_problem(state, object, now);
-                let problem = format!("{kind} {key}: {problem}");
-                let remedy = pod.map_or_else(
-                    || describe(kind.plural(), &key),
-                    |pod| describe("pod", &pod.key()),
-                );
-                let is_gated = pod.is_some_and(|pod| !pod.spec.scheduling_gates.is_empty());
-                let list = if is_gated { &mut gated } else { &mut self.0 };
-                list.push(Finding::new(Some((kind, key)), problem, remedy));
-            }
-        }
-        for pod in state
-            .list::<Pod>(None)
-            .filter(|pod| pod.metadata.controller().is_none() && rollout::has_failed(pod))
-        {
-            self.about(
-                pod,
-                format_args!("Pod {}: {}", pod.key(), pod_obstacle(pod, now)),
-                describe("pod", &pod.key()),
-            );
-        }
-        self.add_relapses(state, now);
-        self.add_lost_interfaces(state);
-        self.0.extend(gated);
-    }
+/// A pod may take this long to get ready.
+const POD_START: Duration = Duration::from_mins(3);
 
-    /// A pod stays ready when it loses a second interface or its lease.
-    fn add_lost_interfaces(&mut self, state: &State) {
-        for pod in state.list::<Pod>(None) {
-            let attached = Condition::find(&pod.status.conditions, ATTACHED);
-            if let Some(lost) =
-                attached.filter(|attached| attached.status == ConditionStatus::False && pod.is_ready())
-            {
-                self.about(
-                    pod,
-                    format_args!("Pod {}: {}", pod.key(), lost.message),
-                    describe("pod", &pod.key()),
-                );
-            }
-        }
-    }
+/// A pod that has been ready may be unready this long, as for a restart.
+const POD_UNREADY_MAX: Duration = Duration::from_secs(20);
 
-    /// Between its crashes, a workload has all its pods. One finding for each.
-    fn add_relapses(&mut self, state: &State, now: Time) {
-        let mut reported = BTreeSet::from_iter(self.0.iter().filter_map(|finding| finding.subject.clone()));
-        for pod in state.list::<Pod>(None) {
-            let Some((container, how)) = relapse(pod, now) else {
-                continue;
+/// For the end of a pod after its grace period, and for the start of a Job after its time.
+const DELAY_MAX: Duration = Duration::from_mins(5);
+
+/// A Job that runs may hold up the next one of its CronJob this long.
+const OVERLAP_MAX: Duration = Duration::from_hours(24);
+
+pub(super) fn judge(findings: &mut Findings, state: &State, now: Time) {
+    replicated(findings, state, now);
+    state
+        .list(None)
+        .for_each(|one| cron_job(findings, state, one, now));
+    // One finding for a workload, however many pods it has.
+    let mut reported = BTreeSet::from_iter(findings.0.iter().filter_map(|finding| finding.object.clone()));
+    for pod in state.list::<Pod>(None) {
+        hardware(findings, pod);
+        let Some((code, problem, remedy)) = pod_problem(state, pod, now) else {
+            continue;
+        };
+        let (kind, key) = workload_of(state, pod);
+        if reported.insert((kind, key.clone())) {
+            let problem = match (code, kind) {
+                (Code::ContainerCrashing, _) | (_, Kind::Pod) => format!("{kind} {key}: {problem}"),
+                _ => format!("{kind} {key}: pod {}: {problem}", pod.metadata.name),
             };
-            let (kind, key) = workload_of(state, pod);
-            if reported.insert((kind, key.clone())) {
-                let name = &pod.metadata.name;
-                let problem =
-                    format!("{kind} {key}: container {container} runs again, but keeps crashing: {how}");
-                let remedy = format!("skep logs {name} -c {container} --previous -n {}", key.namespace);
-                self.0.push(Finding::new(Some((kind, key)), problem, remedy));
-            }
+            findings
+                .add(code, Subject::Object(kind, key), problem, remedy)
+                .on(&pod.spec.node_name);
         }
     }
+}
+
+fn replicated(findings: &mut Findings, state: &State, now: Time) {
+    // These wait for another service, whose finding is their cause.
+    let mut gated = Findings(Vec::new());
+    for kind in [Kind::Deployment, Kind::StatefulSet, Kind::DaemonSet] {
+        for object in state.objects(kind, None).filter(|object| is_failing(object)) {
+            let key = object.key();
+            let (problem, pod) = workload_problem(state, object, now);
+            let problem = format!("{kind} {key}: {problem}");
+            let remedy = pod.map_or_else(
+                || describe(kind.plural(), &key),
+                |pod| describe("pod", &pod.key()),
+            );
+            let is_gated = pod.is_some_and(|pod| !pod.spec.scheduling_gates.is_empty());
+            let list = if is_gated { &mut gated } else { &mut *findings };
+            let finding = list.add(
+                workload_code(object, now),
+                Subject::Object(kind, key),
+                problem,
+                remedy,
+            );
+            finding.on(pod.map_or("", |pod| &pod.spec.node_name));
+        }
+    }
+    findings.0.extend(gated.0);
+}
+
+/// A workload that has been available is no longer starting, however young it is.
+fn workload_code(workload: &Object, now: Time) -> Code {
+    let created = workload.meta().creation_timestamp;
+    let is_young = created.is_some_and(|created| now.since(created) < WORKLOAD_START);
+    let has_served = match workload {
+        Object::Deployment(one) => Condition::find(&one.status.conditions, "Progressing")
+            .is_some_and(|it| it.reason == "NewReplicaSetAvailable"),
+        _ => false,
+    };
+    match workload.availability() {
+        _ if is_young && !has_served && workload.health() != Health::Failed => Code::WorkloadStarting,
+        Some((0, _)) => Code::WorkloadDown,
+        _ => Code::WorkloadDegraded,
+    }
+}
+
+fn pod_problem(state: &State, pod: &Pod, now: Time) -> Option<(Code, String, String)> {
+    let remedy = || describe("pod", &pod.key());
+    if let Some(deadline) = pod.metadata.deletion_timestamp {
+        let is_late = pod.status.phase == PodPhase::Running && now.since(deadline) > DELAY_MAX;
+        let node = state.get::<Node>(&ObjectKey::cluster(&pod.spec.node_name))?;
+        return (is_late && node.is_ready()).then(|| {
+            let problem = format!("it should have stopped {} ago", human(now.since(deadline)));
+            (Code::PodNotStopping, problem, remedy())
+        });
+    }
+    if (pod.metadata.controller().is_none() && rollout::has_failed(pod)) || is_late(pod, now) {
+        return Some((Code::PodNotReady, pod_obstacle(pod, now), remedy()));
+    }
+    // Between its crashes, a workload has all its pods.
+    let (container, how) = relapse(pod, now)?;
+    Some((
+        Code::ContainerCrashing,
+        format!("container {container} runs again, but keeps crashing: {how}"),
+        format!(
+            "skep logs {} -c {container} --previous -n {}",
+            pod.metadata.name, pod.metadata.namespace
+        ),
+    ))
+}
+
+/// True if the pod should be ready by now. Gates and shutdowns hold it back on purpose.
+fn is_late(pod: &Pod, now: Time) -> bool {
+    let is_held = !pod.spec.scheduling_gates.is_empty() || is_suspended(pod);
+    if pod.is_ready() || pod.is_terminal() || is_held || Ending::of(pod) == Some(Ending::Completed) {
+        return false;
+    }
+    let is_old = pod
+        .metadata
+        .creation_timestamp
+        .is_some_and(|created| now.since(created) > POD_START);
+    let changed = |name| Condition::find(&pod.status.conditions, name).and_then(|it| it.last_transition_time);
+    match changed("Ready").zip(changed("Initialized")) {
+        // `Ready` begins as false, so a later change means that it has been true.
+        Some((unready, initialized)) if unready > initialized => now.since(unready) > POD_UNREADY_MAX,
+        _ => is_old,
+    }
+}
+
+/// A pod stays ready when it loses a device, a second interface or its lease.
+fn hardware(findings: &mut Findings, pod: &Pod) {
+    let node = &pod.spec.node_name;
+    let containers = pod.status.container_statuses.iter();
+    let mut allocated = containers.flat_map(|status| &status.allocated_resources_status);
+    let failed = allocated.find(|one| {
+        one.resources
+            .iter()
+            .any(|device| device.health == ResourceHealthStatus::Unhealthy)
+    });
+    if let Some(resource) = failed.filter(|_| !pod.is_terminal() && !pod.metadata.is_deleting()) {
+        let problem = format!(
+            "Pod {}: its {} is unplugged or unhealthy",
+            pod.key(),
+            resource.name
+        );
+        let remedy = format!("check the hardware, and its plug-in: skep describe node {node}");
+        findings
+            .add(Code::PodDeviceFailing, pod, problem, remedy)
+            .on(node);
+    }
+    if let Some(lost) = failing(&pod.status.conditions, ATTACHED).filter(|_| pod.is_ready()) {
+        let problem = format!("Pod {}: {}", pod.key(), lost.message);
+        let finding = findings.add(Code::PodInterfaceLost, pod, problem, describe("pod", &pod.key()));
+        finding.on(node).began(lost.last_transition_time);
+    }
+}
+
+fn cron_job(findings: &mut Findings, state: &State, cron: &CronJob, now: Time) {
+    if cron.spec.suspend || cron.metadata.is_deleting() {
+        return;
+    }
+    let key = cron.key();
+    if let Some(due) = missed_run(cron, now) {
+        let problem = format!("CronJob {key}: a run is {} overdue", human(now.since(due)));
+        findings
+            .add(Code::CronJobOverdue, cron, problem, describe("cronjob", &key))
+            .began(Some(due));
+        return;
+    }
+    // While the next Job runs, the last one that has ended still counts.
+    let jobs = state
+        .owned_by(&cron.metadata.uid)
+        .filter_map(|job| Job::from_object(job));
+    let ended = jobs.filter(|job| job.metadata.namespace == key.namespace && job.end().is_some());
+    let latest = ended.max_by_key(|job| job.metadata.creation_timestamp);
+    let is_superseded = |job: &Job| cron.status.last_successful_time > job.metadata.creation_timestamp;
+    let has_failed = |job: &Job| Condition::is_true(&job.status.conditions, Job::FAILED);
+    if let Some(job) = latest.filter(|job| has_failed(job) && !is_superseded(job)) {
+        let problem = format!("CronJob {key}: its Job {} has failed", job.metadata.name);
+        findings.add(Code::CronJobFailing, cron, problem, describe("job", &job.key()));
+    }
+}
+
+fn missed_run(cron: &CronJob, now: Time) -> Option<Time> {
+    let status = &cron.status;
+    let last = [
+        status.last_schedule_time,
+        status.scheduled_from,
+        cron.metadata.creation_timestamp,
+    ];
+    let last = last.into_iter().max()??;
+    let due = cron.spec.parsed().ok()?.next(last, last)?;
+    let allowed = if status.active.is_empty() {
+        DELAY_MAX
+    } else {
+        OVERLAP_MAX
+    };
+    (now.since(due) > allowed).then_some(due)
 }

@@ -1,21 +1,9 @@
 //! `skep status` while a node is shut down.
 
 use serde_json::{Value, json};
-use skep_api::{
-    Condition, ConditionStatus, Node, Object, PersistentVolume, PersistentVolumeClaim, StorageDriver,
-    well_known::VOLUME_NODE,
-};
-use skep_observe_metrics::{Summary, Window};
-use skep_test_kit::{at, pod};
+use skep_api::{Node, PersistentVolume, PersistentVolumeClaim, StorageDriver, well_known::VOLUME_NODE};
 
-use crate::{object, state};
-
-fn status(objects: impl IntoIterator<Item = Object>) -> String {
-    let state = state(objects);
-    let mut summary = Summary::of(&state, &Window::default(), at(0));
-    summary.judge(&state, at(0));
-    summary.to_string()
-}
+use crate::{object, text};
 
 /// The status with a claim whose data is on the node `c`, which has this condition.
 fn with_claim(ready: &Value) -> String {
@@ -31,26 +19,7 @@ fn with_claim(ready: &Value) -> String {
         },
     });
     let node = object::<Node>("c", json!({"status": {"conditions": [ready]}}));
-    status([node, object::<PersistentVolume>("disk", volume), claim])
-}
-
-#[test]
-fn a_suspended_pod_does_not_count_as_running() {
-    let mut stopped = pod("stopped").node("a").running().build();
-    stopped.status.conditions = vec![Condition::new(
-        "Ready",
-        ConditionStatus::False,
-        Node::SHUTDOWN,
-        "",
-    )];
-    let text = status([
-        Object::from(stopped),
-        pod("starting").node("b").running().object(),
-    ]);
-    assert!(
-        text.contains("1 running (1 not ready), 1 stopped by a shutdown, 0 pending"),
-        "{text}"
-    );
+    text([node, object::<PersistentVolume>("disk", volume), claim], 0)
 }
 
 #[test]

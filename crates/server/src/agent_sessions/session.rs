@@ -111,6 +111,7 @@ pub(crate) async fn converse(
         down,
         follower,
         serves_ingresses: crate::network::serves_ingresses(&hello),
+        sends_evidence: false,
         checked_address: None,
         resend: Resend::default(),
     };
@@ -146,6 +147,8 @@ struct Session {
     /// Where the agent runs the pods' network itself.
     follower: Option<Follower>,
     serves_ingresses: bool,
+    /// False for an agent of 1.0.0, of which only its presence is known.
+    sends_evidence: bool,
     /// The node's address when it was last compared with those of other nodes.
     checked_address: Option<String>,
     resend: Resend,
@@ -246,10 +249,18 @@ impl Session {
                 if let Err(why) = usage::take_report(&self.sessions.usage, &self.node.metadata.name, report) {
                     self.refuse("the usage", &why);
                 }
-                // An agent that reports often enough sends no heartbeats.
+                // An agent of 1.0.0 that reports often enough sends no heartbeats.
+                if !self.sends_evidence {
+                    usage::take_evidence(&self.sessions.usage, &self.node.metadata.name, None);
+                }
                 writes = self.heartbeat(&state).await?;
             }
-            Some(Up::Heartbeat(_)) | None => writes = self.heartbeat(&state).await?,
+            Some(Up::Heartbeat(heartbeat)) => {
+                self.sends_evidence = heartbeat.evidence.is_some();
+                usage::take_evidence(&self.sessions.usage, &self.node.metadata.name, heartbeat.evidence);
+                writes = self.heartbeat(&state).await?;
+            }
+            None => writes = self.heartbeat(&state).await?,
             Some(Up::Pods(reports)) => {
                 let node = &self.node.metadata.name;
                 self.check_count(reports.pods.len());

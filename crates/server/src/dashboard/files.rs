@@ -50,6 +50,7 @@ static FILES: &[(&str, &str)] = embedded![
     "views/fleet.js",
     "views/logs.js",
     "views/nodes.js",
+    "views/notifications.js",
     "views/object.js",
     "views/overview.js",
     "views/resources.js",

@@ -16,6 +16,7 @@ mod nodes;
 mod operations;
 mod overview;
 mod queries;
+mod receivers;
 mod scope;
 mod service;
 mod sign_in;
@@ -106,6 +107,9 @@ async fn route(dashboard: &Arc<Dashboard>, request: &Parts, body: Incoming) -> R
             return Ok(content(media_type, text));
         }
         (&Method::POST, Some("edit")) => edit::answer(&dashboard.authorizer, request, body).await?,
+        (&Method::POST, Some(name)) if name.starts_with("receivers/") => {
+            receivers::test(dashboard, request, &name["receivers/".len()..]).await?
+        }
         (&Method::POST, Some(name)) => {
             let step = name.strip_prefix("session").ok_or_else(not_found)?;
             sign_in::answer(dashboard, step, request, body).await?

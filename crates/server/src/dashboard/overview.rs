@@ -11,10 +11,8 @@ use skep_api::{
     Application, Condition, Kind, Node, Object, ObjectKey, Pod, PodPhase, Resource, health::Health,
     stack::Ending,
 };
-use skep_observe_metrics::{
-    Summary,
-    summary::{Attention, Finding, StoreHealth, pod_obstacle, unready_pod},
-};
+use skep_observe_metrics::Summary;
+use skep_observe_verdict::{Attention, Finding, pod_obstacle, unready_pod};
 
 use super::{
     Dashboard,
@@ -23,7 +21,7 @@ use super::{
 use crate::{
     blocking::long,
     clock::now,
-    metrics::{SUMMARIZED, add_routes, add_servers, store_health},
+    verdict::{SUMMARIZED, Verdict},
 };
 
 const WORKLOAD_KINDS: [Kind; 6] = [
@@ -48,26 +46,24 @@ struct Group<'a> {
 }
 
 pub(super) async fn overview(dashboard: &Dashboard, caller: &Caller, namespace: &str, search: &str) -> Value {
-    let state = dashboard.replica.view();
+    let verdict = dashboard.metrics.monitor.judge.verdict().await;
+    let state = &verdict.state;
     let sees_cluster = SUMMARIZED
         .iter()
-        .all(|kind| allows(&state, &caller.user, &Attributes::collection("list", *kind, "")));
-    let mut summary = Summary::vitals(&state, &dashboard.usage.window(), now());
-    if sees_cluster {
-        let store = store_health(&dashboard.replica).await;
-        add_servers(&mut summary, &dashboard.usage, &state, store);
-    }
+        .all(|kind| allows(state, &caller.user, &Attributes::collection("list", *kind, "")));
     long(|| {
-        let scope = Scope::new(&state, &caller.user, namespace);
-        add_routes(&mut summary, &state, now());
-        let mut findings = summary.findings(&state, now());
-        findings.retain(|finding| is_shown(&scope, finding, sees_cluster));
-        let groups = groups(&scope, &findings, search);
-        let attention = Attention::from_iter(findings);
+        let scope = Scope::new(state, &caller.user, namespace);
+        let shown = verdict
+            .findings
+            .iter()
+            .filter(|finding| is_shown(&scope, finding, sees_cluster));
+        let groups = groups(&scope, shown.clone(), search);
+        let attention = Attention::of(shown.cloned(), verdict.now);
         json!({
             "attention": { "total": attention.total, "items": Vec::from_iter(attention.findings.iter().map(finding)) },
+            "silenced": Vec::from_iter(attention.silenced.iter().map(finding)),
             "groups": groups,
-            "cluster": sees_cluster.then(|| cluster(&scope, &summary)),
+            "cluster": sees_cluster.then(|| cluster(&scope, &verdict)),
         })
     })
 }
@@ -90,7 +86,7 @@ pub(super) fn obstacles(scope: &Scope<'_>) -> Value {
 
 /// Findings quote pods, so these have to be visible too.
 fn is_shown(scope: &Scope<'_>, finding: &Finding, sees_cluster: bool) -> bool {
-    match &finding.subject {
+    match &finding.object {
         Some((_, key)) if sees_cluster => scope.is_chosen(&key.namespace),
         Some((kind, key)) => scope.shows(*kind, &key.namespace) && scope.may_list(Kind::Pod, &key.namespace),
         None => sees_cluster,
@@ -98,24 +94,27 @@ fn is_shown(scope: &Scope<'_>, finding: &Finding, sees_cluster: bool) -> bool {
 }
 
 fn finding(finding: &Finding) -> Value {
-    let subject = finding.subject.as_ref().map(|(kind, key)| reference(*kind, key));
-    json!({ "problem": finding.problem, "remedy": finding.remedy, "subject": subject })
+    let subject = finding.object.as_ref().map(|(kind, key)| reference(*kind, key));
+    json!({ "problem": finding.problem, "remedy": finding.remedy, "subject": subject, "code": finding.code, "severity": finding.severity, "since": finding.since })
 }
 
-fn cluster(scope: &Scope<'_>, summary: &Summary) -> Value {
+fn cluster(scope: &Scope<'_>, verdict: &Verdict) -> Value {
+    let mut summary = Summary::vitals(&verdict.state, verdict.now);
+    verdict.complete(&mut summary);
     let nodes = scope.list::<Node>();
     json!({
         "nodes": nodes.len(),
         "readyNodes": nodes.iter().filter(|node| node.is_ready()).count(),
-        "tolerance": summary.store.as_ref().and_then(StoreHealth::tolerance),
+        "tolerance": verdict.store.tolerance(),
         "backups": Vec::from_iter(summary.backups.iter().map(ToString::to_string)),
         "certificates": summary.next_expiry.as_ref().map(ToString::to_string),
     })
 }
 
 /// Those with findings first.
-fn groups(scope: &Scope<'_>, findings: &[Finding], search: &str) -> Value {
-    let subjects = BTreeSet::from_iter(findings.iter().filter_map(|finding| finding.subject.clone()));
+fn groups<'a>(scope: &Scope<'_>, findings: impl Iterator<Item = &'a Finding>, search: &str) -> Value {
+    let open = findings.filter(|finding| finding.silenced_until.is_none());
+    let subjects = BTreeSet::from_iter(open.filter_map(|finding| finding.object.clone()));
     let mut groups = Vec::from_iter(
         all_groups(scope)
             .into_iter()

@@ -7,14 +7,14 @@ use serde_json::{Value, json};
 use skep_access::{Attributes, Caller};
 use skep_api::{Kind, Node, Pod, Resource, convert};
 use skep_grpc::{cluster_server::Cluster, metrics_server::Metrics};
-use skep_observe_metrics::Summary;
+use skep_observe_verdict::Status;
 use skep_proto::{ChangesRequest, GetRequest, ObjectRef, SummaryRequest};
 use skep_server_rest::ApiError;
 
 use super::{
     account,
     nodes::{METRICS_GROUP, nodes},
-    not_found, overview,
+    not_found, overview, receivers,
     scope::Scope,
     storage,
 };
@@ -64,6 +64,7 @@ pub(super) async fn answer(
         "changes" => query.changes().await?,
         "describe" => query.describe().await?,
         "nodes" => long(|| nodes(dashboard, &query.caller, search))?,
+        "receivers" => receivers::list(dashboard, &query.caller)?,
         "revision" => query.revision().await?,
         "summary" => query.summary().await?,
         "usage" => long(|| query.usage())?,
@@ -138,7 +139,7 @@ impl Query<'_> {
             .summary(self.rpc(SummaryRequest {}))
             .await?;
         let document = convert::value_from_struct(answer.into_inner().summary.unwrap_or_default());
-        let summary: Summary =
+        let summary: Status =
             serde_json::from_value(document).map_err(|error| Failure::Internal(error.to_string()))?;
         Ok(summary.to_string().into())
     }

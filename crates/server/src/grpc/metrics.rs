@@ -15,10 +15,11 @@ use tonic::{Request, Response, Status};
 use crate::{
     authorize::caller,
     failure::Failure,
-    metrics::{Monitor, SUMMARIZED, summary},
+    metrics::Monitor,
     read::kind_named,
     streams::{self, Streams},
     usage::queries,
+    verdict::SUMMARIZED,
 };
 
 /// `skep.v1.Metrics`.
@@ -89,7 +90,7 @@ impl Metrics for MetricsService {
         for kind in SUMMARIZED {
             self.authorize(&request, &Attributes::collection("list", kind, ""))?;
         }
-        let summary = Struct::of(&summary(&self.monitor.usage).await).ok();
+        let summary = Struct::of(&self.monitor.judge.status().await).ok();
         Ok(Response::new(SummaryResponse { summary }))
     }
 

@@ -10,6 +10,7 @@ mod mesh;
 mod metrics;
 mod node;
 mod nodes;
+mod notifications;
 mod peer;
 mod pod_connections;
 mod pod_security;
@@ -33,6 +34,7 @@ pub(crate) use self::{
     metrics::{MetricsService, read_usage},
     node::NodeService,
     nodes::NodesService,
+    notifications::NotificationsService,
     peer::PeerService,
     pod_connections::{Chunks, Tunneled, connection},
     pod_security::PodSecurityService,

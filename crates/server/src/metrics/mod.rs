@@ -1,22 +1,17 @@
-//! The health of the cluster and of this server: `/metrics` for Prometheus, and the summary of `skep status`.
+//! The health of the cluster and of this server: `/metrics` for Prometheus.
 
 pub(crate) mod node;
 mod own;
-mod own_certificates;
 mod scrape;
-mod summary;
 
 use std::sync::{Arc, OnceLock};
 
 use skep_observe_metrics::prometheus::Requests;
 
-pub(crate) use self::{
-    scrape::{Slots, scraper, serve},
-    summary::{SUMMARIZED, add_routes, add_servers, store_health, summary},
-};
+pub(crate) use self::scrape::{Slots, scraper, serve};
 use crate::{
     authorize::Authorizer, membership::Membership, network::Network, replica::Replica, tasks::Runner,
-    telemetry::Telemetry, usage::Usage,
+    telemetry::Telemetry, usage::Usage, verdict::Judge,
 };
 
 /// The sources of metrics.
@@ -25,6 +20,7 @@ pub(crate) struct Monitor {
     pub membership: Arc<Membership>,
     pub authorizer: Arc<Authorizer>,
     pub usage: Arc<Usage>,
+    pub judge: Arc<Judge>,
     pub network: Arc<Network>,
     pub runner: Arc<Runner>,
     pub telemetry: Arc<Telemetry>,

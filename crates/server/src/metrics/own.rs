@@ -1,10 +1,8 @@
 //! The metrics of this server itself: its store, requests, certificates and process.
 
 use skep_api::Ingress;
-use skep_observe_metrics::{
-    prometheus::{Exposition, Labels},
-    summary::StoreHealth,
-};
+use skep_observe_metrics::prometheus::{Exposition, Labels};
+use skep_observe_verdict::Code;
 use skep_state::State;
 
 use crate::{
@@ -13,13 +11,36 @@ use crate::{
     metrics::Monitor,
     network::Network,
     tasks::{Results, Runner},
+    verdict::Verdict,
 };
 
-pub(super) fn write(out: &mut Exposition<'_>, monitor: &Monitor, state: &State, store: &StoreHealth) {
+pub(super) fn write(out: &mut Exposition<'_>, monitor: &Monitor, verdict: &Verdict) {
+    let Verdict { state, store, .. } = verdict;
     out.group("skep", [(Labels::default(), ())])
         .samples("build_info", "The version.", |(), out| {
             out.put(&[("version", env!("CARGO_PKG_VERSION"))], 1);
         })
+        .value("status_ok", "1 if nothing needs attention.", |()| {
+            verdict.open().next().is_none()
+        })
+        .samples(
+            "findings",
+            "Findings of `skep status` that are not silenced.",
+            |(), out| {
+                for code in Code::ALL {
+                    let count = verdict
+                        .open()
+                        .filter(|finding| finding.code == code.name())
+                        .count();
+                    if count > 0 {
+                        out.put(
+                            &[("code", code.name()), ("severity", &code.severity().to_string())],
+                            count,
+                        );
+                    }
+                }
+            },
+        )
         .value("store_is_leader", "1 on the leader.", |()| {
             monitor.replica.leads()
         })

@@ -25,7 +25,7 @@ use tokio::{
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, body::Body};
 
-use super::{own, summary::store_health};
+use super::own;
 use crate::{
     authorize::caller,
     clock::now,
@@ -178,8 +178,7 @@ fn write(monitor: &Monitor, page: Page, sink: &mut dyn Write) -> io::Result<()> 
         own::write(
             &mut out,
             monitor,
-            &state,
-            &Handle::current().block_on(store_health(&monitor.replica)),
+            &Handle::current().block_on(monitor.judge.verdict()),
         );
     }
     if has(Page::State) {

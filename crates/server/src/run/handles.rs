@@ -28,6 +28,7 @@ use crate::{
     },
     telemetry::{self, Telemetry},
     usage::Usage,
+    verdict::{Judge, Record},
     write::Writer,
 };
 
@@ -74,6 +75,7 @@ impl Handles {
             replica: replica.clone(),
             agents: agents.clone(),
             tunnels: Tunnels::default(),
+            failing_webhooks: Default::default(),
         });
         let images = Arc::new(Images {
             replica: replica.clone(),
@@ -90,7 +92,7 @@ impl Handles {
             queues: Queues::default(),
         });
         let handles = Self {
-            history: Arc::new(History::new(replica.clone(), config, vault)),
+            history: Arc::new(History::new(replica.clone(), config, vault.clone())),
             reader: Arc::new(Reader {
                 replica: replica.clone(),
                 authorizer: authorizer.clone(),
@@ -124,7 +126,13 @@ impl Handles {
                 published: Published::default(),
             }),
             dashboard: config.access.dashboard.clone(),
-            monitor: monitor(config, (&membership, &authorizer, &streams), &usage, &network),
+            monitor: monitor(
+                config,
+                (&membership, &authorizer, &streams),
+                &usage,
+                &network,
+                vault,
+            ),
             tunneled: Arc::default(),
             replica,
             membership,
@@ -246,6 +254,7 @@ fn monitor(
     (membership, authorizer, streams): (&Arc<Membership>, &Arc<Authorizer>, &Arc<Streams>),
     usage: &Arc<Usage>,
     network: &Arc<Network>,
+    vault: Arc<dyn Vault>,
 ) -> Arc<Monitor> {
     let telemetry = Telemetry {
         handles: Arc::new(telemetry::Handles {
@@ -263,6 +272,7 @@ fn monitor(
         membership: membership.clone(),
         authorizer: authorizer.clone(),
         usage: usage.clone(),
+        judge: Arc::new(Judge::new(usage, streams, Record::open(&config.data_dir, vault))),
         network: network.clone(),
         runner: Arc::new(Runner::new(membership.replica.clone())),
         requests: Arc::default(),

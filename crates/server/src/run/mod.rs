@@ -80,6 +80,7 @@ async fn serve(
             store: store.clone(),
             settings,
             shutdown: shutdown.clone(),
+            evidence: skep_observe_evidence::Ledger::default(),
         }),
         identity: home.clone(),
         peers,

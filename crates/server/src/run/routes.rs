@@ -7,9 +7,10 @@ use skep_grpc::{
     history_server::HistoryServer, image_peer_server::ImagePeerServer, images_server::ImagesServer,
     join_server::JoinServer, members_server::MembersServer, mesh_server::MeshServer,
     metrics_server::MetricsServer, node_server::NodeServer, nodes_server::NodesServer,
-    peer_server::PeerServer, pod_security_server::PodSecurityServer, pod_tokens_server::PodTokensServer,
-    raft_server::RaftServer, sealing_keys_server::SealingKeysServer, trust_server::TrustServer,
-    upgrades_server::UpgradesServer, what_if_server::WhatIfServer,
+    notifications_server::NotificationsServer, peer_server::PeerServer,
+    pod_security_server::PodSecurityServer, pod_tokens_server::PodTokensServer, raft_server::RaftServer,
+    sealing_keys_server::SealingKeysServer, trust_server::TrustServer, upgrades_server::UpgradesServer,
+    what_if_server::WhatIfServer,
 };
 use skep_proto::FILE_DESCRIPTOR_SET;
 use tonic::service::Routes;
@@ -20,8 +21,8 @@ use crate::{
     dashboard::{Dashboard, DashboardService},
     grpc::{
         AccessService, ClusterService, ImagePeerService, JoinService, MESSAGE_BYTES_MAX, MembersService,
-        MeshService, NodeService, NodesService, PeerService, PodSecurityService, RaftService,
-        SealingKeysService, TrustService, UpgradesService, WhatIfService,
+        MeshService, NodeService, NodesService, NotificationsService, PeerService, PodSecurityService,
+        RaftService, SealingKeysService, TrustService, UpgradesService, WhatIfService,
     },
     images,
     peers::MESSAGE_BYTES_MAX as PEER_MESSAGE_BYTES_MAX,
@@ -67,6 +68,9 @@ pub(crate) async fn for_clients(
             usage: handles.usage.clone(),
         }))
         .add_service(MetricsServer::new(handles.metrics_service()))
+        .add_service(NotificationsServer::new(NotificationsService(
+            handles.monitor.judge.clone(),
+        )))
         .add_service(WhatIfServer::new(WhatIfService {
             replica: handles.replica.clone(),
             authorizer: handles.authorizer.clone(),

@@ -28,6 +28,7 @@ use crate::{
     seal::SealService,
     tasks::{Backups, Journal, bootstrap, upgrade},
     usage::share_usage,
+    verdict,
 };
 
 /// How long calls in progress may continue at shutdown.
@@ -204,6 +205,11 @@ impl Server<'_> {
             "telemetry",
             monitor.telemetry.clone().run(metrics::scraper(monitor.clone())),
         ));
+        parts.spawn(part(
+            "evidence",
+            verdict::testify(monitor.judge.clone(), self.config.wire.clone()),
+        ));
+        parts.spawn(part("notifications", verdict::notify(monitor.judge.clone())));
         parts.spawn(part("history", history::record(self.handles.history.clone())));
         let directory = self.config.data_dir.clone();
         let wire = self.config.wire.clone();

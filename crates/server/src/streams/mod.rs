@@ -34,6 +34,8 @@ pub(crate) struct Streams {
     pub replica: Arc<Replica>,
     pub agents: Arc<Agents>,
     pub tunnels: Tunnels,
+    /// The admission webhooks whose last call has failed, and that are called again until they answer.
+    pub failing_webhooks: std::sync::Mutex<std::collections::BTreeSet<String>>,
 }
 
 /// Requests a tunnel from the agent of the pod's node, and waits until it is open.

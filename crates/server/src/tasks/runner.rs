@@ -13,6 +13,7 @@ use std::{
 use futures::future::BoxFuture;
 use skep_api::{Kind, ObjectKey};
 use skep_controllers::{Step, incidents};
+use skep_proto::Part;
 use skep_state::State;
 use skep_sys::Locked;
 use tokio::{
@@ -27,6 +28,9 @@ use crate::{
     shares::{Quota, Shares},
 };
 
+/// A run counts as hung after this many budgets.
+const HUNG_BUDGETS: u32 = 5;
+
 /// Background work of the leader, one key at a time.
 pub(super) trait Task: Send + Sync + 'static {
     /// The label `task` in `/metrics` and in the log.
@@ -37,7 +41,7 @@ pub(super) trait Task: Send + Sync + 'static {
     const QUOTA: Option<Quota> = None;
     /// How long further changes of the state are awaited after one.
     const DEBOUNCE: Duration = Duration::ZERO;
-    /// A run that takes longer is logged and counted, not stopped. `None` for runs that last as long as their object.
+    /// A run that takes longer is logged and counted, and later a finding; it is not stopped. `None` for runs that last as long as their object.
     const BUDGET: Option<Duration> = Some(Duration::from_secs(60));
 
     /// Decides what is due; [`KeyedQueue`](super::queue::KeyedQueue) for most tasks.
@@ -190,6 +194,9 @@ impl Runner {
             return (key, None);
         }
         let began = Instant::now();
+        let evidence = &self.replica.evidence;
+        // Silent until the run ends: one that hangs becomes a finding.
+        let _witness = T::BUDGET.map(|budget| evidence.witness(Part::Task, T::NAME, budget * HUNG_BUDGETS));
         let run = Box::pin(task.reconcile(key.clone()));
         let mut run = pin!(async {
             match self.journal.get() {

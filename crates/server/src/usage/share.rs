@@ -1,4 +1,4 @@
-//! Passes usage reports on to the other servers. Best effort: the next report replaces a lost one.
+//! Passes usage reports and evidence on to the other servers. Best effort: the next report replaces a lost one.
 
 use std::{
     collections::BTreeMap,
@@ -8,7 +8,7 @@ use std::{
 
 use prost::Message;
 use skep_grpc::peer_client::PeerClient;
-use skep_proto::{NodeReport, SharedUsage, UsageReport};
+use skep_proto::{NodeReport, SharedEvidence, SharedUsage, UsageReport};
 use skep_sys::Locked;
 use tokio::{
     sync::Notify,
@@ -17,7 +17,7 @@ use tokio::{
 };
 use tonic::transport::Channel;
 
-use crate::{membership::Membership, usage::Usage};
+use crate::{clock::now, membership::Membership, usage::Usage};
 
 /// The least time between batches.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -27,10 +27,11 @@ const TIMEOUT: Duration = Duration::from_secs(3);
 
 const MESSAGE_BYTES: usize = 512 << 10;
 
-/// The latest unshared report of each node.
+/// The latest unshared report and evidence of each machine.
 #[derive(Default)]
 pub(super) struct Queue {
     reports: Mutex<BTreeMap<String, UsageReport>>,
+    evidence: Mutex<BTreeMap<(bool, String), SharedEvidence>>,
     filled: Notify,
 }
 
@@ -40,29 +41,47 @@ impl Queue {
         self.filled.notify_one();
     }
 
+    pub(super) fn push_evidence(&self, shared: SharedEvidence, urgent: bool) {
+        self.evidence
+            .locked()
+            .insert((shared.is_server, shared.name.clone()), shared);
+        if urgent {
+            self.filled.notify_one();
+        }
+    }
+
+    /// Evidence comes first: on a slow link, the later messages time out.
     fn take(&self) -> Vec<SharedUsage> {
-        let reports = std::mem::take(&mut *self.reports.locked());
-        let mut messages = Vec::<SharedUsage>::new();
-        let mut bytes = 0;
-        for (node, report) in reports {
+        let mut batches = Batches::default();
+        for shared in std::mem::take(&mut *self.evidence.locked()).into_values().rev() {
+            batches.with_room(shared.encoded_len()).evidence.push(shared);
+        }
+        for (node, report) in std::mem::take(&mut *self.reports.locked()) {
             let report = NodeReport {
                 node,
                 report: Some(report),
             };
-            let size = report.encoded_len();
-            bytes += size;
-            match messages.last_mut().filter(|_| bytes <= MESSAGE_BYTES) {
-                Some(message) => message.reports.push(report),
-                None => {
-                    messages.push(SharedUsage {
-                        reports: vec![report],
-                        evidence: Vec::new(),
-                    });
-                    bytes = size;
-                }
-            }
+            batches.with_room(report.encoded_len()).reports.push(report);
         }
-        messages
+        batches.messages
+    }
+}
+
+#[derive(Default)]
+struct Batches {
+    messages: Vec<SharedUsage>,
+    /// Of the last one.
+    bytes: usize,
+}
+
+impl Batches {
+    fn with_room(&mut self, bytes: usize) -> &mut SharedUsage {
+        self.bytes += bytes;
+        if self.messages.is_empty() || self.bytes > MESSAGE_BYTES {
+            self.messages.push(SharedUsage::default());
+            self.bytes = bytes;
+        }
+        self.messages.last_mut().expect("there is one")
     }
 }
 
@@ -86,6 +105,9 @@ pub(crate) async fn share_usage(usage: Arc<Usage>) {
 
 /// Takes the reports of another server's agents.
 pub(crate) fn take_shared(usage: &Usage, shared: SharedUsage) {
+    for evidence in shared.evidence {
+        usage.sightings.record(evidence, now());
+    }
     for NodeReport { node, report } in shared.reports {
         super::record(usage, &node, report.unwrap_or_default());
     }

@@ -8,17 +8,17 @@ use std::{
 use skep_admission::certificates::Applicant;
 use skep_api::{Certificate, Kind, ObjectKey, Secret, Time, duration::human};
 use skep_controllers::certificates::Content;
-use skep_observe_metrics::{
-    Summary,
-    summary::{Expiry, Finding},
-};
+use skep_observe_verdict::{Code, Finding, Subject};
 use skep_server_certificates::Error;
 use skep_state::State;
 
 /// How long before its expiry a certificate needs attention, unless a fifth of its lifetime is less.
 const NOTICE_MAX: Duration = Duration::from_hours(14 * 24);
 
-pub(super) fn add_own_certificates(summary: &mut Summary, state: &State, now: Time) {
+/// The findings, and the end of each certificate by its subject.
+pub(super) fn check(state: &State, now: Time) -> (Vec<Finding>, Vec<(String, Time)>) {
+    let mut findings = Vec::new();
+    let mut expiries = Vec::new();
     let filled = |certificate: &Certificate| {
         ObjectKey::new(&certificate.metadata.namespace, &certificate.spec.secret_name)
     };
@@ -39,11 +39,7 @@ pub(super) fn add_own_certificates(summary: &mut Summary, state: &State, now: Ti
                 .or_insert_with(|| skep_server_certificates::read(secret, None));
             let problem = match content {
                 Ok(content) => {
-                    summary.note_expiry(
-                        format!("{}in secret {key}", Expiry::OF_OBJECT),
-                        content.not_after,
-                        now,
-                    );
+                    expiries.push((format!("certificate in secret {key}"), content.not_after));
                     host_problem(&content.names, &hosts).or_else(|| expiry_problem(content, now))
                 }
                 Err(Error::OtherKey) => Some("does not match its key".into()),
@@ -51,22 +47,26 @@ pub(super) fn add_own_certificates(summary: &mut Summary, state: &State, now: Ti
                 Err(_) => None,
             };
             if let Some(problem) = problem {
-                summary.route_findings.push(finding(&applicant, &key, &problem));
+                findings.push(finding(&applicant, &key, &problem));
                 skipped.insert(key);
             }
         }
     }
+    (findings, expiries)
 }
 
 fn finding(applicant: &Applicant<'_>, secret: &ObjectKey, problem: &str) -> Finding {
     let ObjectKey { namespace, name } = secret;
-    Finding::new(
-        Some((applicant.kind, applicant.meta.key())),
+    let mut finding = Finding::new(
+        Code::CertificateUnusable,
+        Subject::Object(applicant.kind, applicant.meta.key()),
         format_args!("the certificate in secret {secret} {problem}"),
         format_args!(
             "skep create secret tls {name} -n {namespace} --cert FILE --key FILE --dry-run -o yaml | skep apply -f -"
         ),
-    )
+    );
+    finding.of_part(name);
+    finding
 }
 
 /// Browsers only compare the subject alternative names. A wildcard host is not checked: only some of its names may be in use.

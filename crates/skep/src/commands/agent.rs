@@ -32,7 +32,8 @@ Examples:
   skep agent --device example.com/serial=/dev/ttyS0,/dev/ttyS1 --gpu-shares 4
   skep agent --cpu-manager static --reserved-cpus 0-1 --system-reserved memory=1Gi
   skep agent                               restart a node that has joined before
-  skep agent pods                          (on the node) works without a connection to a server
+  skep agent status                        (on the node) these work without a connection to a server
+  skep agent pods
   skep agent logs web-0 -f
 
 A node that has joined ignores the token and remembers the servers."
@@ -46,6 +47,8 @@ pub(crate) struct AgentArgs {
 
 #[derive(Clone, Debug, Subcommand)]
 enum Action {
+    /// Show whether this node's parts do their jobs, from the local agent
+    Status(local::StatusArgs),
     /// List the pods of this node, from the local agent
     Pods(local::PodsArgs),
     /// Print the logs of a container on this node, from the local agent
@@ -120,6 +123,7 @@ pub(crate) async fn run(mut args: AgentArgs, ctx: &Context) -> anyhow::Result<Ex
         Some(Action::Falco(here)) => falco::run(&here, ctx).await,
         Some(Action::CheckCheckpoint { directory }) => Ok(skep_agent::check_checkpoint(&directory)),
         Some(Action::Shutdown(args)) => shutdown::run(&args).await,
+        Some(Action::Status(args)) => local::status(&args, ctx).await,
         Some(Action::Pods(pods)) => local::pods(&pods, ctx).await,
         Some(Action::Logs(logs)) => local::logs(&logs, ctx).await,
     }

@@ -1,11 +1,14 @@
-//! `skep status`: the cluster at a glance.
+//! `skep status`: the cluster at a glance, and who hears of its findings.
+
+mod notify;
+mod silence;
 
 use std::{io::IsTerminal, process::ExitCode, time::Duration};
 
-use clap::Args;
+use clap::{Args, Subcommand};
 use skep_api::convert;
 use skep_client::Context;
-use skep_observe_metrics::Summary;
+use skep_observe_verdict::{Finding, Subject};
 use skep_proto::SummaryRequest;
 use tonic::{Code, Status};
 
@@ -17,7 +20,10 @@ const CLEAR_SCREEN: &str = "\x1b[H\x1b[2J";
 
 /// Arguments of `skep status`.
 #[derive(Args, Debug)]
+#[command(args_conflicts_with_subcommands = true)]
 pub(crate) struct StatusArgs {
+    #[command(subcommand)]
+    action: Option<Action>,
     /// Refresh every 2 seconds
     #[arg(short, long)]
     watch: bool,
@@ -29,11 +35,24 @@ pub(crate) struct StatusArgs {
     output: Option<String>,
 }
 
+#[derive(Debug, Subcommand)]
+enum Action {
+    /// Send findings to a webhook, Alertmanager, ntfy or e-mail, or a heartbeat while all is OK
+    Notify(Box<notify::NotifyArgs>),
+    /// Take a known finding out of the verdict, for a time
+    Silence(silence::SilenceArgs),
+}
+
 /// Prints the summary. A watch outlasts a restart of the server.
 ///
 /// # Errors
 /// If the server cannot be reached at first, or refuses.
 pub(crate) async fn run(args: StatusArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
+    match args.action {
+        Some(Action::Notify(args)) => return notify::run(&args, ctx).await,
+        Some(Action::Silence(args)) => return silence::run(&args, ctx).await,
+        None => {}
+    }
     let format = args.output.as_deref();
     let (mut text, is_ok) = fetch(ctx, format).await?;
     if !args.watch {
@@ -75,14 +94,19 @@ async fn refresh(ctx: &Context, format: Option<&str>) -> anyhow::Result<String> 
 async fn fetch(ctx: &Context, format: Option<&str>) -> anyhow::Result<(String, bool)> {
     let answer = ctx.metrics().await?.summary(SummaryRequest {}).await?;
     let mut document = convert::value_from_struct(answer.into_inner().summary.unwrap_or_default());
-    let mut summary: Summary = serde_json::from_value(document.clone())?;
+    let mut summary: skep_observe_verdict::Status = serde_json::from_value(document.clone())?;
     // Without a quorum, its requests would wait.
     let stranded = tokio::time::timeout(REFRESH, skep_deploy::api_address::stranded(ctx)).await;
     for (address, link) in stranded.unwrap_or_default() {
-        summary.attention.get_or_insert_default().add(
+        let mut finding = Finding::new(
+            skep_observe_verdict::Code::AddressOutsideNetwork,
+            Subject::Cluster,
             format_args!("address {address} is outside the nodes' network {link}"),
             "change its AddressPool, or run `skep api-address`; if a router leads there, give this machine a route for it",
         );
+        finding.of_part(&address.to_string());
+        silence::mark(ctx, &mut finding).await;
+        summary.attention.get_or_insert_default().push(finding);
         document["attention"] = serde_json::to_value(&summary.attention)?;
     }
     let text = match format {

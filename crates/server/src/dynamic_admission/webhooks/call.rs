@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use skep_api::{OperationType, Webhook};
 use skep_http::{FetchError, Options, Trust};
 
-use super::hook::Hook;
+use super::{failing, hook::Hook};
 use crate::{
     dynamic_admission::{
         request::{Request, admission_request},
@@ -85,12 +85,14 @@ async fn post(streams: &Arc<Streams>, hook: &Hook, review: &Value) -> Result<Web
         .map_err(|error| error.to_string())?;
     let response = outbound::send(streams, &route, post, &options)
         .await
+        .inspect_err(|error| failing::report(streams, hook, error.to_string()))
         .map_err(|error| match error {
             // Kubernetes' words, which clients look for.
             FetchError::Timeout(_) => format!("{url}: {error} (context deadline exceeded)"),
             _ => format!("{url}: {error}"),
         })?;
     if !response.status().is_success() {
+        failing::report(streams, hook, format!("it answers {}", response.status()));
         return Err(format!("{url} answered {}", response.status()));
     }
     let answer: Value = serde_json::from_slice(response.body())
@@ -105,7 +107,7 @@ async fn post(streams: &Arc<Streams>, hook: &Hook, review: &Value) -> Result<Web
     }
 }
 
-fn address(webhook: &Webhook) -> (String, Route, Options) {
+pub(super) fn address(webhook: &Webhook) -> (String, Route, Options) {
     let config = &webhook.client_config;
     let (url, route) = Route::of_webhook(config);
     let options = Options {

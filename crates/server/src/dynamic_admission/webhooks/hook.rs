@@ -47,6 +47,17 @@ pub(crate) fn hooks(state: &State, request: &Request<'_>) -> [Vec<Hook>; 2] {
     })
 }
 
+/// A webhook as it is now, by [`Hook::configuration`] and its own name.
+pub(super) fn named(state: &State, configuration: &str, name: &str) -> Option<Webhook> {
+    let (kind, object) = configuration.split_once('/')?;
+    let kind = CONFIGURATIONS.into_iter().find(|one| one.singular() == kind)?;
+    let configuration = state.object(kind, &ObjectKey::cluster(object))?;
+    let webhook = webhooks(configuration)
+        .iter()
+        .find(|webhook| webhook.name == name)?;
+    Some(with_ca(state, configuration, webhook.clone()))
+}
+
 fn webhooks(configuration: &Object) -> &[Webhook] {
     match configuration {
         Object::MutatingWebhookConfiguration(one) => &one.webhooks,

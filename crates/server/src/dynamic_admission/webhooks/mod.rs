@@ -1,6 +1,7 @@
 //! Admission webhooks: finds those that a request concerns, and calls them.
 
 mod call;
+mod failing;
 mod hook;
 
 pub(super) use call::{WebhookResponse, call};

@@ -9,10 +9,23 @@ use skep_api::{Time, convert, duration};
 use skep_cli::output::{self, ListOutput};
 use skep_client::{Context, format::Table, target::Target};
 use skep_grpc::local_client::LocalClient;
+use skep_observe_verdict::{Attention, findings_of_node};
 use skep_proto::{LocalPodsRequest, LocalPodsResponse, LogsRequest};
 use tonic::transport::Channel;
 
 use super::{DATA_DIR, HereArgs};
+
+#[derive(Args, Clone, Debug)]
+pub(super) struct StatusArgs {
+    #[command(flatten)]
+    here: HereArgs,
+    /// End with exit code 2 if anything needs attention
+    #[arg(long)]
+    check: bool,
+    /// Output format
+    #[arg(short, long, value_name = "FORMAT", value_parser = ["json"])]
+    output: Option<String>,
+}
 
 #[derive(Args, Clone, Debug)]
 pub(super) struct PodsArgs {
@@ -44,6 +57,38 @@ pub(super) struct LogsArgs {
     /// Data directory of the agent
     #[arg(long, value_name = "DIR", default_value = DATA_DIR)]
     data_dir: PathBuf,
+}
+
+/// Prints this node's verdict on itself.
+///
+/// # Errors
+/// If no agent is running here.
+pub(super) async fn status(args: &StatusArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
+    let mut client = client(&args.here.data_dir, ctx).await?;
+    let answer = client.pods(LocalPodsRequest {}).await?.into_inner();
+    let evidence = answer
+        .evidence
+        .context("the agent is too old for this command: restart it with this program")?;
+    let now = Time::from_millis(evidence.time_millis);
+    let working = evidence.working;
+    let cut_off = Some(answer.cut_off_since_millis).filter(|since| *since != 0);
+    let cut_off = cut_off.map(|since| (Time::from_millis(since), answer.cut_off_why.as_str()));
+    let attention = Attention::of(findings_of_node(&answer.node_name, evidence, cut_off), now);
+    output::write(&match args.output {
+        Some(_) => format!(
+            "{:#}\n",
+            json!({ "node": answer.node_name, "workingParts": working, "attention": attention })
+        ),
+        None => format!(
+            "{attention}\nNode {}: {working} parts have fresh evidence of their work\n",
+            answer.node_name
+        ),
+    })?;
+    Ok(ExitCode::from(if args.check && attention.total > 0 {
+        2
+    } else {
+        0
+    }))
 }
 
 /// Lists the pods of this node.

@@ -1,0 +1,119 @@
+//! The findings about workloads and pods.
+
+use serde_json::{Value, json};
+use skep_api::{CronJob, Deployment, Job, Object, Pod};
+use skep_test_kit::{at, job, pod};
+
+use crate::{ids, judge, lines, object};
+
+#[test]
+fn a_container_needs_attention_between_its_crashes_until_it_has_outlived_them() {
+    let findings = |restarts: i32, code: i32, seconds| {
+        let container = json!({
+            "name": "db", "ready": true, "restartCount": restarts,
+            "state": { "running": { "startedAt": at(100) } },
+            "lastState": { "terminated": { "exitCode": code, "startedAt": at(0), "finishedAt": at(60) } },
+        });
+        let status = json!({ "conditions": [{ "type": "Ready", "status": "True" }], "containerStatuses": [container] });
+        judge([object::<Pod>("shop", json!({ "status": status }))], seconds)
+    };
+    assert_eq!(
+        findings(3, 1, 219)[0].problem,
+        "Pod default/shop: container db runs again, but keeps crashing: exited with code 1"
+    );
+    for (restarts, code, seconds) in [(3, 1, 220), (2, 1, 110), (3, 255, 110), (3, 0, 110)] {
+        assert_eq!(findings(restarts, code, seconds), []);
+    }
+}
+
+#[test]
+fn the_pods_of_any_owner_have_to_get_ready_and_make_one_finding() {
+    let owner = job("import").uid("import").build();
+    let objects = || {
+        let unready = |name| pod(name).node("a").running().owned_by(&owner).object();
+        [
+            owner.clone().into(),
+            unready("import-1"),
+            unready("import-2"),
+            pod("done").succeeded().object(),
+        ]
+    };
+    assert_eq!(judge(objects(), 180), []);
+    assert_eq!(ids(&judge(objects(), 181)), ["PodNotReady job/default/import"]);
+}
+
+#[test]
+fn a_pod_that_has_been_ready_gets_less_time_and_a_gated_one_any() {
+    let condition =
+        |name, status, seconds| json!({ "type": name, "status": status, "lastTransitionTime": at(seconds) });
+    let conditions = [
+        condition("Initialized", "True", 0),
+        condition("Ready", "False", 50),
+    ];
+    let fallen = || {
+        object::<Pod>(
+            "db",
+            json!({ "status": { "phase": "Running", "conditions": conditions } }),
+        )
+    };
+    assert_eq!(judge([fallen()], 70), []);
+    assert_eq!(ids(&judge([fallen()], 71)), ["PodNotReady pod/default/db"]);
+    let gated = object::<Pod>(
+        "queued",
+        json!({ "spec": { "schedulingGates": [{ "name": "example.com/quota" }] } }),
+    );
+    assert_eq!(judge([gated], 9000), []);
+}
+
+#[test]
+fn a_workload_is_starting_until_it_has_served_or_is_five_minutes_old() {
+    let code = |available: i32, reason: &str, seconds| {
+        let progressing = json!({ "type": "Progressing", "status": "True", "reason": reason });
+        let status = json!({
+            "observedGeneration": 1, "replicas": 2, "updatedReplicas": 2, "availableReplicas": available, "conditions": [progressing],
+        });
+        let web = object::<Deployment>("web", json!({ "spec": { "replicas": 2 }, "status": status }));
+        judge([web], seconds).remove(0).code
+    };
+    assert_eq!(code(0, "ReplicaSetUpdated", 299), "WorkloadStarting");
+    assert_eq!(code(0, "ReplicaSetUpdated", 300), "WorkloadDown");
+    assert_eq!(code(0, "NewReplicaSetAvailable", 10), "WorkloadDown");
+    assert_eq!(code(1, "NewReplicaSetAvailable", 10), "WorkloadDegraded");
+}
+
+fn hourly(spec: &Value, status: &Value) -> Object {
+    let mut document = json!({ "spec": spec, "status": status });
+    document["spec"]["schedule"] = json!("@every 1h");
+    object::<CronJob>("report", document)
+}
+
+#[test]
+fn a_cron_job_has_to_run_when_it_is_due() {
+    let late = |spec: Value, status: Value, seconds| lines(&judge([hourly(&spec, &status)], seconds));
+    assert_eq!(late(json!({}), json!({}), 3900), "");
+    assert_eq!(
+        late(json!({}), json!({}), 4200),
+        "CronJobOverdue: CronJob default/report: a run is 10m overdue\n"
+    );
+    assert_eq!(late(json!({}), json!({ "lastScheduleTime": at(3600) }), 4200), "");
+    assert_eq!(late(json!({ "suspend": true }), json!({}), 99_000), "");
+    let running = json!({ "active": [{ "name": "report-1" }] });
+    assert_eq!(late(json!({}), running.clone(), 80_000), "");
+    assert_ne!(late(json!({}), running, 99_000), "");
+}
+
+#[test]
+fn a_failed_job_of_a_cron_job_counts_until_a_later_one_has_succeeded() {
+    let found = |status: Value| {
+        let cron = hourly(&json!({}), &status);
+        let owner = json!({ "apiVersion": "batch/v1", "kind": "CronJob", "name": "report", "uid": cron.meta().uid, "controller": true });
+        let failed = json!({ "conditions": [{ "type": "Failed", "status": "True" }] });
+        let job = object::<Job>(
+            "report-1",
+            json!({ "metadata": { "ownerReferences": [owner] }, "status": failed }),
+        );
+        ids(&judge([cron, job], 100))
+    };
+    assert_eq!(found(json!({})), ["CronJobFailing cronjob/default/report"]);
+    assert!(found(json!({ "lastSuccessfulTime": at(50) })).is_empty());
+}
