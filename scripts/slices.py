@@ -73,6 +73,17 @@ def proofs() -> list[Slice]:
     ]
 
 
+def matrix() -> list[Slice]:
+    groups = {"skep": "Skep,Netd,Proxy", "engine": "Dockerd,Containerd,Shim", "disks": "DataDisk,ClassDisk", "link": "Link"}
+    args = "--test operations --run-ignored only --no-capture site::matrix"
+    return [
+        tests(f"matrix-{machines}-{group}", args, 12, f"SKEP_MACHINES={machines} SKEP_CELLS={cells}")
+        for machines in (2, 1, 3)
+        for group, cells in groups.items()
+        if (machines, group) != (1, "link")
+    ]
+
+
 def machines() -> list[Slice]:
     minutes = {"out-of-memory": 4, "full-disk": 6, "pod-limits": 6, "storage": 10, "apparmor": 5, "vlans": 8, "far-server": 10, "wireguard": 20}
     minutes |= {"no-memory-cgroup": 4, "selinux": 12, "small-board": 12}
@@ -110,6 +121,7 @@ def all_slices() -> list[Slice]:
         proofs(),
         [*shards("long", long, 4, 8), tests("twenty-machines", twenty, 15)],
         machines(),
+        matrix(),
         fuzzers(),
         shards("docker-28", "--engine 28", 4, 8),
         [story(f"program-{name}", f"./dev programs {name}", 4, "programs") for name in stems("tests/programs/*.yaml")],

@@ -17,7 +17,7 @@ use nix::{
 };
 use tempfile::TempDir;
 
-use crate::{Background, Engine, Lan, Outcome, SLEEPER, eventually, log_file, skep_binary};
+use crate::{Background, Engine, Host, Lan, Outcome, SLEEPER, eventually, log_file, skep_binary};
 
 /// The first process of a machine; its arguments are the host name, its disk, and the shared directory.
 const INIT: &str = r#"hostname "$1"; mkdir -p "$2/lib" "$2/srv/home"
@@ -186,11 +186,7 @@ impl Site {
 
     /// Runs commands in `/srv`, up to the first that fails, without adding them to the [`Self::script`].
     pub fn query(&self, machine: u8, commands: &str) -> Outcome {
-        let path = format!(
-            "{}:{}",
-            self.dir.path().join("bin").display(),
-            env::var("PATH").unwrap_or_default()
-        );
+        let path = self.path();
         let mut command = Command::new("nsenter");
         command
             .arg(format!("--target={}", self.running[&machine].init))
@@ -252,6 +248,40 @@ impl Site {
             Some(self.query(machine, commands)).filter(|outcome| outcome.code == 0)
         })
         .stdout
+    }
+
+    /// Runs commands at the switch, 192.168.99.254, in the machines' `/mnt`. `$WIRE1` is the switch's port for `m1`.
+    pub fn outside(&self, commands: &str) -> Outcome {
+        let output = self.outside_command(commands).output();
+        output.expect("util-linux is installed").into()
+    }
+
+    /// As [`Self::outside`], for one program that runs until the result is dropped.
+    pub fn serve_outside(&self, command: &str) -> Background {
+        let mut command = self.outside_command(&format!("exec {command} >>outside.log 2>&1"));
+        Background(command.spawn().expect("util-linux is installed"))
+    }
+
+    fn outside_command(&self, commands: &str) -> Command {
+        let mut command = self.lan.command(Path::new("bash"));
+        let wires = self
+            .running
+            .iter()
+            .map(|(machine, running)| (format!("WIRE{machine}"), &running.wire));
+        command
+            .args(["-ec", commands])
+            .current_dir(self.shared(""))
+            .stdin(Stdio::null());
+        command.env_clear().env("PATH", self.path()).envs(wires);
+        command
+    }
+
+    fn path(&self) -> String {
+        format!(
+            "{}:{}",
+            self.dir.path().join("bin").display(),
+            env::var("PATH").unwrap_or_default()
+        )
     }
 
     /// A file in the machines' `/mnt`.

@@ -7,6 +7,8 @@ mod engine;
 mod life;
 mod lists;
 mod manual;
+mod matrix;
+mod notifications;
 mod recovery;
 mod repositories;
 mod restores;
