@@ -8,6 +8,7 @@ use tokio::sync::watch;
 use crate::{
     Member, Role,
     machine::{Raft, Shared},
+    membership::observe_stalls,
     peers::Peers,
     raft::{Membership, Types},
 };
@@ -62,6 +63,7 @@ impl Leadership {
         loop {
             let (view, running) = {
                 let metrics = metrics.borrow_watched();
+                observe_stalls(&self.peers, &metrics);
                 let same = seen
                     .as_ref()
                     .is_some_and(|seen| Arc::ptr_eq(seen, &metrics.membership_config));

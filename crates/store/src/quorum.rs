@@ -34,7 +34,11 @@ impl Inner {
         Err(MembershipError::QuorumLoss { name, silent })
     }
 
+    /// A stalled voter answers, but acknowledges no write.
     async fn name_if_silent(&self, voter: &Member) -> Option<String> {
+        if self.stall_of(voter.id).is_some() {
+            return Some(voter.name.clone());
+        }
         for _ in 0..ATTEMPTS {
             if self.answers(voter).await {
                 return None;

@@ -25,6 +25,9 @@ pub(crate) enum Host {
     Simulated { dir: PathBuf, crashes: u32 },
 }
 
+/// A copy of a server's disk.
+pub struct Image(Host);
+
 impl Host {
     pub(crate) fn threaded() -> Self {
         Self::Threaded {
@@ -79,6 +82,34 @@ impl Host {
             store.shutdown().await;
             fs::remove_dir_all(old).ok();
         });
+    }
+
+    /// Replaces the directory of a stopped server by a copy of `image`. The tasks of a crashed run may still use the old one.
+    pub(crate) fn restore(&mut self, image: &Image) {
+        match self {
+            Self::Threaded { dir, .. } => *dir = fast_directory(),
+            Self::Simulated { dir, crashes } => {
+                *crashes += 1;
+                dir.set_extension(crashes.to_string());
+            }
+        }
+        copy(image.0.dir(), self.dir());
+    }
+
+    /// Copies the directory of a stopped server.
+    pub(crate) fn image(&mut self) -> Image {
+        let image = match self {
+            Self::Threaded { .. } => Self::threaded(),
+            Self::Simulated { dir, crashes } => {
+                *crashes += 1;
+                Self::Simulated {
+                    dir: dir.with_extension(crashes.to_string()),
+                    crashes: 0,
+                }
+            }
+        };
+        copy(self.dir(), image.dir());
+        Image(image)
     }
 
     pub(crate) async fn shut_down(&self, store: Store) {

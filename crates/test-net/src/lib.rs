@@ -9,6 +9,7 @@ mod servers;
 mod wait;
 
 pub use files::{copy, fast_directory};
+pub use host::Image;
 pub use net::{Alive, Impairments, Net};
 pub use servers::{Running, Servers, member};
 pub use wait::{TIMEOUT, wait_until};

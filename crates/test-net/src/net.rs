@@ -72,6 +72,8 @@ struct Shared {
     cut: BTreeSet<(u64, u64)>,
     /// Servers that receive heartbeats but no log entries.
     behind: BTreeSet<u64>,
+    /// The largest request that reaches each of these servers.
+    size_limits: BTreeMap<u64, usize>,
     impairments: Impairments,
     /// `None` for the thread's generator.
     rng: Option<StdRng>,
@@ -149,11 +151,17 @@ impl Net {
         self.with(|shared| shared.behind.insert(id));
     }
 
+    /// Drops the larger requests to a server, like a path with too small an MTU: heartbeats arrive, large entries do not.
+    pub fn limit_size(&self, id: u64, bytes_max: usize) {
+        self.with(|shared| shared.size_limits.insert(id, bytes_max));
+    }
+
     /// Ends all partitions, and lets lagging servers catch up.
     pub fn heal(&self) {
         self.with(|shared| {
             shared.cut.clear();
             shared.behind.clear();
+            shared.size_limits.clear();
         });
     }
 
@@ -227,6 +235,10 @@ impl Net {
             listener.ok_or_else(|| TransportError::Unreachable(format!("nobody listens at {address}")))?;
         if lane == Lane::Log && self.with(|shared| shared.behind.contains(&listener.id)) {
             return Err(TransportError::Lost("the log is held back".to_owned()));
+        }
+        let bytes_max = self.with(|shared| shared.size_limits.get(&listener.id).copied());
+        if bytes_max.is_some_and(|bytes_max| request.len() > bytes_max) {
+            return Err(TransportError::Lost("the request is too large".to_owned()));
         }
         self.travel(number, from, listener.id, &request).await?;
         if !listener.alive.is() {

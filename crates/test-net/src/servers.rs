@@ -12,7 +12,7 @@ use skep_store::{Member, Store, StoreConfig};
 use skep_test_kit::namespace;
 
 use crate::{
-    host::Host,
+    host::{Host, Image},
     net::{Alive, Net},
     wait::{TIMEOUT, wait_until},
 };
@@ -199,6 +199,20 @@ impl Servers {
             self.net.hang_up(&server.member.address);
             server.host.end_runtime();
         }
+    }
+
+    /// Stops a server, copies its disk, and starts it again.
+    pub async fn image(&mut self, id: u64) -> Image {
+        self.stop(id).await;
+        let image = self.servers.get_mut(&id).unwrap().host.image();
+        self.run(id).await;
+        image
+    }
+
+    /// Puts an older copy of its disk into a stopped server.
+    pub fn restore(&mut self, id: u64, image: &Image) {
+        self.net.note(format_args!("server {id} gets an older disk"));
+        self.servers.get_mut(&id).unwrap().host.restore(image);
     }
 
     /// Gives a stopped server an address that no server had yet.

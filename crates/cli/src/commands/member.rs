@@ -185,6 +185,7 @@ fn table(members: &[MemberInfo]) -> String {
         let (status, lag) = match member.lag {
             Some(_) if member.leads => ("Ready", String::new()),
             Some(lag) => ("Ready", lag.to_string()),
+            None if is_stalled(member) => ("Stalled", "<unknown>".to_owned()),
             None => ("Unreachable", "<unknown>".to_owned()),
         };
         table.push([
@@ -199,6 +200,11 @@ fn table(members: &[MemberInfo]) -> String {
         ]);
     }
     table.render()
+}
+
+/// True for a server that answers, but does not take the leader's log.
+fn is_stalled(member: &MemberInfo) -> bool {
+    member.lag.is_none() && !member.version.is_empty()
 }
 
 fn role(member: &MemberInfo) -> &'static str {
@@ -253,6 +259,7 @@ mod tests {
             member(3, true, false, None),
             member(4, false, false, Some(0)),
         ];
+        assert!(table(&[member(1, true, false, None)]).contains("Stalled"));
         expect![[r"
             NAME   ID   ADDRESS         ROLE      STATUS        LAG         VERSION   FORMAT
             s1     1    10.0.0.1:7443   leader    Ready                     0.1.0     2

@@ -219,6 +219,7 @@ mod tests {
             member: Member::new(id, name, address),
             role: Role::Voter,
             leads: false,
+            stalled: None,
             reached: None,
         }
     }

@@ -30,7 +30,8 @@ pub(crate) async fn list(membership: &Membership) -> ListMembersResponse {
             address: status.member.address,
             voter: status.role == Role::Voter,
             leads: status.leads,
-            lag: status.reached,
+            // Clients of all releases take a lag for "ready"; the version tells a stalled server from an unreachable one.
+            lag: status.reached.filter(|_| status.stalled.is_none()),
             version: info.version,
             newest_format,
             witness: info.witness,
@@ -116,6 +117,7 @@ mod tests {
             member: Member::new(id, name, format!("{name}:7443")),
             role,
             leads: id == 1,
+            stalled: None,
             reached: None,
         };
         let voters = |count: u64| -> Vec<MemberStatus> {

@@ -28,9 +28,6 @@ const ATTEMPT_LIMIT: Duration = Duration::from_secs(45);
 /// A learner has caught up if it lacks at most this many entries.
 const LAG_MAX: u64 = 256;
 
-/// A server counts as unreachable after this long without a sign of life.
-const SILENCE_MAX: Duration = Duration::from_secs(3);
-
 /// Timeout for a new leader to take over.
 const TRANSFER_LIMIT: Duration = Duration::from_secs(3);
 
@@ -214,12 +211,15 @@ impl Inner {
 
     async fn wait_for_catch_up(&self, id: u64) -> Result<(), MembershipError> {
         let deadline = Instant::now() + ATTEMPT_LIMIT;
+        let committed = self.committed();
         loop {
             let status = self.statuses().into_iter().find(|status| status.member.id == id);
             let status = status.ok_or(MembershipError::Unknown { id })?;
             let lag = status.reached;
+            // A small lag alone may be that of a learner which takes no entries.
+            let has_caught_up = lag.is_some_and(|lag| lag <= LAG_MAX) && self.has_replicated(id, committed);
             // A learner that has just died still counts as reached, and the quorum may need its vote.
-            if lag.is_some_and(|lag| lag <= LAG_MAX) && self.answers(&status.member).await {
+            if has_caught_up && self.answers(&status.member).await {
                 return Ok(());
             }
             if Instant::now() > deadline {
@@ -281,33 +281,6 @@ impl Inner {
         let view = self.view.borrow();
         let found = view.members.iter().find(|(member, _)| member.id == id);
         found.cloned().ok_or(MembershipError::Unknown { id })
-    }
-
-    /// The members known to this server; only the leader knows their replication status.
-    pub(crate) fn statuses(&self) -> Vec<MemberStatus> {
-        let me = self.config.member.id;
-        let view = self.view.borrow().clone();
-        let metrics = self.raft.metrics();
-        let metrics = metrics.borrow_watched();
-        let end = metrics.last_log_index.map_or(0, |index| index + 1);
-        let reached = |id: u64| {
-            if id == me {
-                return Some(0).filter(|_| view.leads);
-            }
-            let acked_at = metrics.heartbeat.as_ref()?.get(&id)?.as_ref()?;
-            let matched = metrics.replication.as_ref()?.get(&id)?.as_ref();
-            let matched = matched.map_or(0, |id| id.index + 1);
-            (self.peers.pace.since(**acked_at) < SILENCE_MAX).then_some(end.saturating_sub(matched))
-        };
-        view.members
-            .iter()
-            .map(|(member, role)| MemberStatus {
-                member: member.clone(),
-                role: *role,
-                leads: view.leader == Some(member.id),
-                reached: reached(member.id),
-            })
-            .collect()
     }
 }
 

@@ -1,12 +1,14 @@
 //! Membership and leadership changes. Any server accepts them and forwards them to the leader.
 
 mod changes;
+mod progress;
 
 use std::time::Duration;
 
 use futures::future::BoxFuture;
 use tokio::sync::watch;
 
+pub(crate) use self::progress::observe_stalls;
 use crate::{Member, MemberStatus, MembershipError, Store, peers::Manage};
 
 /// Timeout of a membership change as a whole.

@@ -1,5 +1,7 @@
 //! The messages between servers and their encoding: a version byte, then a compact binary form.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
@@ -120,7 +122,29 @@ pub(crate) fn encode(envelope: &Envelope, body: &impl Serialize) -> Bytes {
     bytes.into()
 }
 
-/// Decodes a message.
+/// Encodes a reply. The stalls of a list of members follow it as a trailer, which servers of release 1.0.0 ignore.
+pub(crate) fn encode_reply(envelope: &Envelope, reply: &Reply) -> Bytes {
+    let Reply::Manage(Ok(members)) = reply else {
+        return encode(envelope, reply);
+    };
+    let stalls = Vec::from_iter(members.iter().map(|status| status.stalled));
+    encode(envelope, &(reply, stalls))
+}
+
+/// As [`decode`], for a reply with or without its trailer.
+pub(crate) fn decode_reply(bytes: &[u8]) -> Result<(Envelope, Reply), String> {
+    let (envelope, mut reply) = decode(bytes)?;
+    if let Reply::Manage(Ok(members)) = &mut reply
+        && let Ok((_, (_, stalls))) = decode::<(Reply, Vec<Option<Duration>>)>(bytes)
+    {
+        for (status, stalled) in members.iter_mut().zip(stalls) {
+            status.stalled = stalled;
+        }
+    }
+    Ok((envelope, reply))
+}
+
+/// Decodes a message, and ignores any bytes behind it.
 ///
 /// # Errors
 /// The text is returned to the sender.
@@ -190,6 +214,29 @@ mod tests {
     }
 
     #[test]
+    fn a_list_of_members_is_understood_by_release_1_0_0_and_from_it() {
+        // The envelope, `Manage(Ok(..))`, and one voter `b` at `h:1` that lacks 9 entries.
+        let released = b"\x04\x01\x01c\x01l\x03\x07\x06\x00\x01\x02\x01b\x03h:1\x00\x00\x01\x09";
+        let status = |stalled| MemberStatus {
+            member: Member::new(2, "b", "h:1"),
+            role: crate::Role::Voter,
+            leads: false,
+            reached: Some(9),
+            stalled,
+        };
+        let members = |decoded| match decoded {
+            Ok((_, Reply::Manage(Ok(members)))) => members,
+            other => panic!("{other:?}"),
+        };
+        let stalled = status(Some(Duration::from_secs(30)));
+        let sent = encode_reply(&envelope(), &Reply::Manage(Ok(vec![stalled.clone()])));
+        assert!(sent.starts_with(released), "{sent:?}");
+        assert_eq!(members(decode(&sent)), [status(None)], "as that release reads it");
+        assert_eq!(members(decode_reply(released)), [status(None)]);
+        assert_eq!(members(decode_reply(&sent)), [stalled]);
+    }
+
+    #[test]
     fn another_version_is_refused_by_name() {
         let error = decode::<Request>(&[9, 1, 2]).unwrap_err();
         assert!(error.contains("version 9"), "{error}");
@@ -199,7 +246,7 @@ mod tests {
         #[test]
         fn no_bytes_upset_the_reader(bytes: Vec<u8>) {
             decode::<Request>(&bytes).ok();
-            decode::<Reply>(&bytes).ok();
+            decode_reply(&bytes).ok();
         }
 
         #[test]

@@ -24,6 +24,8 @@ use crate::{
     Lane, Member, Transport, TransportError,
     identity::StoreIdentity,
     pace::{Delay, Pace},
+    reversion::CommitFloor,
+    stalls::Stalls,
 };
 
 /// Sends requests to the other servers, by their numbers.
@@ -35,6 +37,8 @@ pub(crate) struct Peers {
     /// Present addresses that the log lacks, by the server's number and its address in the log.
     moved: RwLock<BTreeMap<u64, (String, String)>>,
     pub(crate) pace: Arc<Pace>,
+    pub(crate) stalls: Mutex<Stalls>,
+    pub(crate) commit_floor: CommitFloor,
     /// The ids of the directories from which the servers answered.
     marks: Mutex<BTreeMap<u64, u64>>,
 }
@@ -67,6 +71,8 @@ impl Peers {
             known: RwLock::default(),
             moved: RwLock::default(),
             pace,
+            stalls: Mutex::default(),
+            commit_floor: CommitFloor::default(),
             marks: Mutex::default(),
         }
     }
@@ -163,6 +169,10 @@ impl Peers {
                 to.id
             )));
         };
+        if let Request::Vote(vote) | Request::PreVote(vote) = request {
+            let checked = self.commit_floor.check_candidate(vote.last_log_id);
+            checked.map_err(RpcError::Refused)?;
+        }
         let delay = match request {
             Request::Append(append) if append.entries.is_empty() => Some(Delay::Heartbeat(to.id)),
             Request::Vote(_) | Request::PreVote(_) => Some(Delay::Vote(to.id)),
@@ -180,7 +190,7 @@ impl Peers {
             Ok(Err(TransportError::Lost(why))) => return Err(RpcError::Lost(why)),
             Ok(Err(TransportError::TimedOut)) | Err(_) => return Err(RpcError::TimedOut),
         };
-        match message::decode(&answer) {
+        match message::decode_reply(&answer) {
             Ok((_, Reply::Refused(why))) => Err(RpcError::Refused(why)),
             Ok((envelope, reply)) => self.check_mark(to.id, envelope.mark).map(|()| reply),
             Err(why) => Err(RpcError::Lost(why)),

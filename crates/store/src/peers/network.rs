@@ -23,6 +23,8 @@ use openraft::{
     },
     type_config::alias::SnapshotOf,
 };
+use skep_sys::Locked;
+use tokio::time::Instant;
 
 use super::{
     Peers, Reply, Request, RpcError,
@@ -174,7 +176,11 @@ impl Peer {
                 .call(&Request::Snapshot(chunk), RPCTypes::InstallSnapshot, limit)
                 .await?;
             match reply {
-                Reply::Snapshot(ChunkReply::Written) if !last => offset += len,
+                Reply::Snapshot(ChunkReply::Written) if !last => {
+                    offset += len;
+                    let mut stalls = self.peers.stalls.locked();
+                    stalls.observe_snapshot(self.member.id, offset, Instant::now());
+                }
                 Reply::Snapshot(ChunkReply::Installed(vote)) => return Ok(vote),
                 Reply::Snapshot(_) => {
                     return Err(NetworkError::from_string("the pieces of the snapshot got mixed up").into());

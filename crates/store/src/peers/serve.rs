@@ -28,7 +28,7 @@ impl Inner {
             tracing::debug!(from, why, "a message was refused");
             Reply::Refused(format!("server {} refuses: {why}", self.config.member.id))
         });
-        message::encode(&Envelope::new(&self.identity, from), &reply)
+        message::encode_reply(&Envelope::new(&self.identity, from), &reply)
     }
 
     async fn answer_request(
@@ -42,8 +42,16 @@ impl Inner {
         }
         let joins = matches!(request, Request::Append(_) | Request::Snapshot(_));
         self.check_origin(from, envelope.origin, joins).await?;
+        if joins {
+            self.check_not_forked(from)?;
+        }
+        if let Request::Vote(vote) | Request::PreVote(vote) = &request {
+            self.check_not_forked(from)?;
+            self.peers.commit_floor.check_candidate(vote.last_log_id)?;
+        }
         match request {
             Request::Append(request) => {
+                self.peers.commit_floor.raise(request.leader_commit);
                 let response = self.raft.append_entries(request).await;
                 response.map(Reply::Append).map_err(why)
             }

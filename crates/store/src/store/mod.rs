@@ -4,7 +4,7 @@ pub(crate) mod open;
 
 use std::{
     any::Any,
-    sync::{Arc, Mutex},
+    sync::{Arc, Mutex, Once},
     time::Duration,
 };
 
@@ -68,6 +68,8 @@ pub(crate) struct Inner {
     pub(crate) short_of_space: Arc<Notify>,
     /// Held from the check of the quorum until the removal is applied: two removals may each be safe, and not both.
     pub(crate) removing: tokio::sync::Mutex<()>,
+    /// Logs only the first refusal of [`Self::check_not_forked`].
+    pub(crate) fork_reported: Once,
     /// Background tasks; emptied by shutdown.
     tasks: Mutex<JoinSet<()>>,
 }

@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeMap,
     path::Path,
-    sync::{Arc, Mutex, Weak, atomic::Ordering::Relaxed},
+    sync::{Arc, Mutex, Once, Weak, atomic::Ordering::Relaxed},
     thread,
     time::Duration,
 };
@@ -186,6 +186,7 @@ impl Store {
             sending,
             short_of_space: Arc::default(),
             removing: tokio::sync::Mutex::default(),
+            fork_reported: Once::new(),
             tasks: Mutex::default(),
         });
         tasks.spawn(batch::write_own(Arc::downgrade(&inner), local_queue));
@@ -296,6 +297,8 @@ fn raft_config(config: &StoreConfig) -> Arc<openraft::Config> {
         enable_pre_vote: Some(true),
         // A restart triggers an election: the new leader's first entry commits everything in the log.
         enable_leader_restore: Some(false),
+        // A follower whose disk was restored gets the entries again; `reversion` guards the elections meanwhile.
+        allow_log_reversion: Some(true),
         backoff: "50ms ...1s".to_owned(),
         // Enabled once there is a second member.
         enable_tick: false,

@@ -3,11 +3,11 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use skep_store::{MembershipError, Store};
-use skep_test_net::{Impairments, member};
+use skep_test_net::{Image, Impairments, member};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::Shared;
-use crate::{random, trace::note};
+use crate::{random, trace::note, world::until};
 
 /// Timeout of a membership change, which may wait for a quorum that does not exist.
 const CHANGE_LIMIT: Duration = Duration::from_secs(2);
@@ -22,6 +22,8 @@ pub(super) struct Chaos {
     next_id: u64,
     /// Reserved numbers whose servers have not joined yet.
     late: Vec<u64>,
+    /// A server, and a copy of its disk from before the failures.
+    image: Option<(u64, Image)>,
     did: BTreeMap<&'static str, u32>,
 }
 
@@ -35,6 +37,7 @@ impl Chaos {
             extra: None,
             next_id: count + 1,
             late: Vec::new(),
+            image: None,
             did: BTreeMap::new(),
         }
     }
@@ -71,6 +74,38 @@ impl Chaos {
         drop(servers);
         while self.restart().await == "restart" {}
         self.servers.read().await.reunite().await;
+    }
+
+    /// Copies the disk of a server, in some runs.
+    pub(super) async fn take_image(&mut self) {
+        let mut servers = self.servers.write().await;
+        // Its log has to name the others: the first server's could be from before they joined.
+        servers.settle().await;
+        if let Some(id) = random::choose(&servers.up()).filter(|_| random::permille(300)) {
+            self.image = Some((id, servers.image(id).await));
+        }
+    }
+
+    /// Puts that copy back, while clients go on writing. No write may get lost if the other servers work until it has caught up.
+    pub(super) async fn restore_image(&mut self) {
+        let Some((id, image)) = self.image.take() else {
+            return;
+        };
+        self.servers.write().await.crash(id);
+        // The manual's condition: the others have a leader and a quorum without this server.
+        let others = self.servers.read().await.stores();
+        until("the others work without the restored server", async || {
+            let other = random::choose(&others).expect("there are at least three servers");
+            matches!(timeout(CHANGE_LIMIT, other.read()).await, Ok(Ok(_)))
+        })
+        .await;
+        drop(others);
+        let mut servers = self.servers.write().await;
+        servers.restore(id, &image);
+        servers.run(id).await;
+        drop(servers);
+        self.servers.read().await.reunite().await;
+        self.did.insert("restore", 1);
     }
 
     /// Statistics of the failures.

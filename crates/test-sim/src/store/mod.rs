@@ -52,8 +52,10 @@ pub(crate) async fn run(root: &Path) -> String {
     let watchers = watch_order::observe(&servers, from, &stop);
     let clients = Clients::start(&servers, &stop);
     let mut chaos = Chaos::new(servers.clone(), count);
+    chaos.take_image().await;
     chaos.inject_faults(FAULT_PHASE).await;
     chaos.heal_all().await;
+    chaos.restore_image().await;
     // Some seeds leave no quorum for most of the fault phase, and a short history proves little.
     until("enough calls have succeeded", async || clients.done() >= DONE_MIN).await;
     stop.store(true, Relaxed);

@@ -5,6 +5,7 @@ mod failover;
 mod following;
 mod idempotence;
 mod members;
+mod reversion;
 mod sites;
 
 use skep_api::Object;
