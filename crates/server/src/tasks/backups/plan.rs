@@ -11,6 +11,9 @@ use skep_volume_backup::{
 
 use super::templates::Refusal;
 
+/// Where `skep upgrade` pushes skep's own programs.
+const PROGRAMS: &str = "skep.io/programs/skep:";
+
 pub(super) struct Plan {
     pub groups: Vec<ConsistencyGroup>,
     /// By name.
@@ -118,11 +121,8 @@ impl Plan {
         }
         let kept = state.list::<Image>(None).filter(|image| image.spec.is_kept());
         let mut images = Vec::from_iter(kept.map(|image| image.spec.reference.clone()));
-        if !spec.images && !images.is_empty() {
-            left_out.push(format!(
-                "the {} images of the cluster's registry: set spec.images to save them",
-                images.len()
-            ));
+        if !spec.images {
+            left_out.extend(unsaved_images(&images));
             images.clear();
         }
         // Earlier releases have saved the empty homes of stacks.
@@ -151,5 +151,33 @@ impl Plan {
             errors,
             failed,
         }
+    }
+}
+
+/// The warning about images that are not saved. skep's own programs are nobody's data: each bundle has them.
+fn unsaved_images(names: &[String]) -> Option<String> {
+    let images = match names.iter().filter(|name| !name.starts_with(PROGRAMS)).count() {
+        0 => return None,
+        1 => "the image of the cluster's registry: set spec.images to save it".to_owned(),
+        count => format!("the {count} images of the cluster's registry: set spec.images to save them"),
+    };
+    Some(images)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_programs_of_an_upgrade_are_not_missed() {
+        let names = [
+            "skep.io/programs/skep:1.1.0-0123456789ab",
+            "shop/web:1",
+            "shop/db:1",
+        ]
+        .map(str::to_owned);
+        assert_eq!(unsaved_images(&names[..1]), None);
+        assert!(unsaved_images(&names[..2]).unwrap().starts_with("the image "));
+        assert!(unsaved_images(&names).unwrap().starts_with("the 2 images "));
     }
 }
