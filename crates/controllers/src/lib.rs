@@ -13,6 +13,7 @@ mod attachment;
 pub mod autoscaler;
 mod broken_routes;
 pub mod certificates;
+mod clock;
 mod controller;
 mod count;
 mod creation;

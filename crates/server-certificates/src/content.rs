@@ -37,6 +37,7 @@ pub fn read(secret: &Secret, ca: Option<&Authority>) -> Result<Content, Error> {
         not_before: Time::from_secs(certificate.validity().not_before.timestamp()),
         not_after: Time::from_secs(certificate.validity().not_after.timestamp()),
         is_of_issuer: ca.is_none_or(is_of),
+        ..Content::default()
     })
 }
 

@@ -166,6 +166,27 @@ spec:
         );
         page.status.success().then_some(())
     });
+
+    is_renewed_when_the_server_asks(&lan, &cluster, directory.path());
+}
+
+/// Pebble moves the renewal window of the certificate `shop` into the past, as a CA does when it revokes.
+fn is_renewed_when_the_server_asks(lan: &Lan, cluster: &Cluster, directory: &Path) {
+    let window = json!({"suggestedWindow": {"start": "2026-01-01T00:00:00Z", "end": "2026-01-02T00:00:00Z"}});
+    let chain = String::from_utf8(entry(cluster, "shop", "tls.crt")).expect("PEM");
+    let body = json!({"Certificate": chain, "ARIResponse": window.to_string()}).to_string();
+    let url = "https://127.0.0.1:15000/set-renewal-info/";
+    let set = curl(lan, &["--insecure", "--fail", "--data-binary", &body, url]);
+    assert!(set.status.success(), "{set:?}");
+    // After a change of the issuer, the leader asks at once instead of within 12 hours.
+    let patch = r#"{"spec": {"acme": {"email": "other@shop.test"}}}"#;
+    cluster.ok(&["patch", "clusterissuer", "pebble", "--type=merge", "-p", patch]);
+    cluster.watch("certificate/shop", "it is renewed", SOON, |shop| {
+        (shop["status"]["revision"] == 2).then_some(())
+    });
+    assert_ne!(entry(cluster, "shop", "tls.crt"), chain.as_bytes());
+    let log = fs::read_to_string(directory.join("pebble")).expect("a log");
+    assert!(log.contains("is a replacement of"), "{log}");
 }
 
 #[test]
@@ -201,4 +222,12 @@ spec: {{secretName: {name}, issuerRef: {{name: skep, kind: ClusterIssuer}}, dnsN
             (web["status"]["revision"] == revision).then_some(())
         });
     }
+    // Without a restart, or any write that would wake the server.
+    clock.set(0);
+    cluster.watch(
+        "certificate/web",
+        "it is valid by the corrected clock",
+        SOON,
+        |web| (web["status"]["revision"] == 3).then_some(()),
+    );
 }

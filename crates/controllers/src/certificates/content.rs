@@ -1,8 +1,11 @@
 //! The content of the certificate in a secret, and whether it matches the Certificate's spec.
 
-use std::{collections::BTreeSet, net::IpAddr};
+use std::{collections::BTreeSet, net::IpAddr, time::Duration};
 
 use skep_api::{CertificateSpec, PrivateKeyAlgorithm, Time, duration};
+
+/// An ACME certificate with a shorter life is renewed halfway, as Let's Encrypt asks.
+const SHORT_LIFE: Duration = Duration::from_hours(10 * 24);
 
 /// The certificate in a secret, as far as Certificates ask for something.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -21,10 +24,14 @@ pub struct Content {
     pub not_after: Time,
     /// False if its issuer signs with another CA by now.
     pub is_of_issuer: bool,
+    /// True if its issuer is an ACME server.
+    pub is_acme: bool,
+    /// When that server wants it renewed.
+    pub suggested_renewal: Option<Time>,
 }
 
 impl Content {
-    /// When it is renewed.
+    /// When it is renewed: by its dates, or earlier if its CA suggests that.
     pub fn renew_at(&self, spec: &CertificateSpec) -> Time {
         let life = self.not_after.since(self.not_before);
         let stated = spec.renew_before.as_deref();
@@ -33,9 +40,11 @@ impl Content {
             // Where the issuer has given it a shorter life than requested, the default counts.
             (Some(before), _) if before < life => before,
             (None, Some(percent)) => life / 100 * u32::try_from(percent).unwrap_or_default(),
+            _ if self.is_acme && life < SHORT_LIFE => life / 2,
             _ => life / 3,
         };
-        self.not_before.plus(life.saturating_sub(before))
+        let by_dates = self.not_before.plus(life.saturating_sub(before));
+        self.suggested_renewal.map_or(by_dates, |time| time.min(by_dates))
     }
 
     /// How the certificate differs from the spec.
@@ -134,6 +143,26 @@ mod tests {
         assert_eq!(renewed(Some("240h"), None), 80 * 24);
         assert_eq!(renewed(None, Some(10)), 81 * 24);
         assert_eq!(renewed(Some("9000h"), None), 60 * 24, "longer than its life");
+    }
+
+    #[test]
+    fn an_acme_certificate_is_renewed_halfway_if_short_lived_and_early_on_request() {
+        // Whether it is of an ACME server; in hours, its life, the suggestion and the renewal.
+        for (is_acme, life, suggested, expected) in [
+            (true, 160, None, 80),
+            (false, 150, None, 100),
+            (true, 240, None, 160),
+            (true, 240, Some(7), 7),
+            (true, 240, Some(239), 160),
+        ] {
+            let content = Content {
+                is_acme,
+                not_after: at(life * HOUR),
+                suggested_renewal: suggested.map(|hours: u64| at(hours * HOUR)),
+                ..content()
+            };
+            assert_eq!(content.renew_at(&spec()), at(expected * HOUR), "{content:?}");
+        }
     }
 
     #[test]

@@ -16,6 +16,7 @@ use super::{
     secret::{TLS_SECRET, holder, is_issued_for},
     solver::challenge,
 };
+use crate::clock::is_ahead;
 
 /// The prefix of the secret types that the cluster reserves for itself.
 const OWN_TYPES: &str = "skep.io/";
@@ -50,19 +51,28 @@ pub enum Step {
 /// The next step for a Certificate. `found` is its secret, if there is one.
 pub fn next(state: &State, certificate: &Certificate, found: Option<&ExistingSecret<'_>>, now: Time) -> Step {
     let why = match sound(certificate, found) {
+        // Signed while the clock was ahead. An ACME server has a clock of its own, and would sign the same again.
+        Ok(content) if !content.is_acme && now < content.not_before => {
+            format!("it is not valid before {}", content.not_before)
+        }
         Ok(content) => {
             let renew_at = content.renew_at(&certificate.spec);
             if now < renew_at {
                 return Step::Keep(renew_at);
             }
-            format!("it expires at {}", content.not_after)
+            if content.suggested_renewal == Some(renew_at) {
+                "its ACME server asks for its renewal".to_owned()
+            } else {
+                format!("it expires at {}", content.not_after)
+            }
         }
         Err(fault) => fault,
     };
     if let Some((reason, message)) = obstacle(state, certificate) {
         return Step::Blocked { reason, message };
     }
-    match next_try(&certificate.status).filter(|at| now < *at) {
+    let failed_at = certificate.status.last_failure_time.unwrap_or_default();
+    match next_try(&certificate.status).filter(|at| now < *at && !is_ahead(failed_at, now)) {
         Some(at) => Step::Wait(at),
         None => Step::Issue(why),
     }

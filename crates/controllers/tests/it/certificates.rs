@@ -133,6 +133,22 @@ fn a_certificate_is_issued_kept_and_renewed_when_its_time_has_come() {
 }
 
 #[test]
+fn a_certificate_or_failure_from_a_clock_that_was_ahead_delays_nothing() {
+    let mut sim = with_issuer(WEB);
+    let next_year = sim.now.plus(Duration::from_hours(365 * 24));
+    let early = content(next_year);
+    issue(&mut sim, &early);
+    sim.status::<Certificate>("web", |web| web.status = failed(web, "away", next_year));
+    let why = "it is not valid before 2027-01-01T00:00:00Z".to_owned();
+    assert_eq!(next_step(&mut sim, Some(Ok(&early))), Step::Issue(why));
+    let of_acme = Content {
+        is_acme: true,
+        ..early
+    };
+    assert!(matches!(next_step(&mut sim, Some(Ok(&of_acme))), Step::Keep(_)));
+}
+
+#[test]
 fn a_certificate_that_differs_from_its_spec_is_replaced() {
     let mut sim = with_issuer(WEB);
     let good = content(sim.now);

@@ -24,24 +24,29 @@ impl Http {
     /// # Errors
     /// If the server's CA cannot be read, or this machine trusts none.
     pub(super) fn new(server: &Server, signer: Arc<Signer>) -> Result<Self, AcmeError> {
-        let trust = match &server.roots {
-            _ if server.skip_tls_verify => Trust::Any,
-            Some(text) => {
-                chain(text).map_err(|error| AcmeError::Roots(error.to_string()))?;
-                Trust::Bundle(text.clone().into())
-            }
-            None => Trust::Machine,
-        };
-        trust
-            .client_config()
-            .map_err(|error| AcmeError::Roots(error.to_string()))?;
-        let options = Options {
-            trust,
-            timeout: TIMEOUT,
-            ..Options::default()
-        };
+        let options = options(server)?;
         Ok(Self { options, signer })
     }
+}
+
+/// How a server is reached and trusted.
+pub(super) fn options(server: &Server) -> Result<Options, AcmeError> {
+    let trust = match &server.roots {
+        _ if server.skip_tls_verify => Trust::Any,
+        Some(text) => {
+            chain(text).map_err(|error| AcmeError::Roots(error.to_string()))?;
+            Trust::Bundle(text.clone().into())
+        }
+        None => Trust::Machine,
+    };
+    trust
+        .client_config()
+        .map_err(|error| AcmeError::Roots(error.to_string()))?;
+    Ok(Options {
+        trust,
+        timeout: TIMEOUT,
+        ..Options::default()
+    })
 }
 
 impl HttpClient for Http {

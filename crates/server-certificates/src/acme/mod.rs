@@ -5,11 +5,13 @@ pub mod dns01;
 mod http;
 mod order;
 mod proofs;
+mod renewal;
 mod signer;
 
 pub use account::{Account, Login, login};
 pub use order::{ChallengeResponse, Http01Solver, Signing, order};
 pub use proofs::Proofs;
+pub use renewal::{CertificateId, suggested_renewal};
 pub use signer::Binding;
 
 /// An ACME server, and how it is reached.

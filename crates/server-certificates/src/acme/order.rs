@@ -8,7 +8,7 @@ use instant_acme::{
 };
 
 use super::{
-    Account, AcmeError, Proofs, Server,
+    Account, AcmeError, CertificateId, Proofs, Server,
     dns01::Records,
     problem_text,
     proofs::{Proof, domain},
@@ -62,7 +62,8 @@ struct Ordering<'a> {
     order: Order,
 }
 
-/// Orders a certificate for the names of `proofs` with a request in DER.
+/// Orders a certificate for the names of `proofs` with a request in DER. Servers exempt an order that `replaces` a certificate in
+/// its suggested window from their rate limits.
 ///
 /// # Errors
 /// If a record cannot be written, or the server does not confirm a name, cannot be reached, or refuses.
@@ -71,17 +72,16 @@ pub async fn order(
     account: &Account,
     proofs: &Proofs,
     csr: &[u8],
+    replaces: Option<&CertificateId>,
     answers: &dyn Http01Solver,
 ) -> Result<Signing, AcmeError> {
     let failure = |error: instant_acme::Error| server.failure(&error);
     let locks = proofs.lock(account.id()).await;
     let identifiers: Vec<Identifier> = proofs.0.keys().map(|host| identifier(host)).collect();
-    let mut request = NewOrder::new(&identifiers);
     if !server.profile.is_empty() {
         check_profile(server, account)?;
-        request = request.profile(&server.profile);
     }
-    let order = account.client.new_order(&request).await;
+    let order = place(server, account, &identifiers, replaces).await;
     let mut ordering = Ordering {
         server,
         account,
@@ -97,6 +97,30 @@ pub async fn order(
     let mut order = ordering.order;
     order.finalize_csr(csr).await.map_err(failure)?;
     Ok(Signing { server, order })
+}
+
+async fn place(
+    server: &Server,
+    account: &Account,
+    identifiers: &[Identifier],
+    replaces: Option<&CertificateId>,
+) -> Result<Order, instant_acme::Error> {
+    let request = || match server.profile.as_str() {
+        "" => NewOrder::new(identifiers),
+        profile => NewOrder::new(identifiers).profile(profile),
+    };
+    if let Some(id) = replaces {
+        match account
+            .client
+            .new_order(&request().replaces(id.for_order()))
+            .await
+        {
+            Ok(order) => return Ok(order),
+            // An earlier order has claimed it, or it is of another account or for other names.
+            Err(error) => tracing::debug!(%error, "the order cannot name its predecessor"),
+        }
+    }
+    account.client.new_order(&request()).await
 }
 
 /// A server without profiles would ignore the field, and sign another kind of certificate.

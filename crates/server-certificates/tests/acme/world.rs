@@ -129,8 +129,15 @@ impl World {
         )?;
         let key = PrivateKey::generate(PrivateKeyAlgorithm::ECDSA, 256).unwrap();
         let request = csr(&Vec::from_iter(acme_names(&certificate.spec)), "", &key).unwrap();
-        let mut signing =
-            acme::order(&self.pebble.server, &self.account, &proofs, &request, &NoNodes).await?;
+        let mut signing = acme::order(
+            &self.pebble.server,
+            &self.account,
+            &proofs,
+            &request,
+            None,
+            &NoNodes,
+        )
+        .await?;
         assert_eq!(
             signing.collect(Duration::ZERO).await?,
             None,
@@ -138,7 +145,14 @@ impl World {
         );
         let chain = signing.collect(Duration::from_secs(60)).await?.unwrap();
         let entries = Issued { chain, ca: None }.entries(&key.pem(PrivateKeyEncoding::PKCS8));
-        let content = read(&filled(&certificate, None, entries), None).unwrap();
+        let secret = filled(&certificate, None, entries);
+        let id = acme::CertificateId::of(&secret).unwrap();
+        let renewal = acme::suggested_renewal(&self.pebble.server, &id).await?;
+        let content = read(&secret, None).unwrap();
+        assert!(
+            renewal < Some(content.not_after),
+            "an older Pebble suggests nothing"
+        );
         Ok(Vec::from_iter(content.names).join(" "))
     }
 }

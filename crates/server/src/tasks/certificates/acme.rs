@@ -14,13 +14,13 @@ use skep_api::{
 use skep_controllers::certificates::AnyIssuer;
 use skep_server_certificates::{
     KEY, PrivateKey,
-    acme::{self, Account, Binding, Login, Proofs, Server, Signing, dns01::Dns01},
+    acme::{self, Account, Binding, Login, Proofs, Server, Signing},
     entry,
 };
 use skep_state::{Change, State};
 use tonic::Status;
 
-use super::{http01::OnNodes, record};
+use super::{http01::OnNodes, orders::Orders, record};
 use crate::{network::Network, replica::Replica};
 
 /// Uses the issuer's account, or registers one and keeps its key in the secret named.
@@ -57,7 +57,7 @@ pub(super) async fn enter(
 /// A message with the remedy.
 pub(super) async fn order(
     network: &Arc<Network>,
-    dns01: &Arc<Dns01>,
+    orders: &Orders,
     state: &State,
     issuer: AnyIssuer<'_>,
     certificate: &Certificate,
@@ -76,15 +76,20 @@ pub(super) async fn order(
         let secret = state.get::<Secret>(&issuer.secret(state, name));
         secret.filter(|secret| !is_cluster_key(secret))
     };
-    let proofs = Proofs::new(dns01, spec, certificate, secret).map_err(|error| error.to_string())?;
+    let proofs = Proofs::new(&orders.dns01, spec, certificate, secret).map_err(|error| error.to_string())?;
     let account = login(state, &server, issuer, spec, &key).await?;
     let answers = OnNodes::new(network);
-    let ordered = acme::order(&server, &account, &proofs, request, &answers).await;
+    // Only a certificate that the server has shown to know.
+    let advice = orders.renewals.get(&certificate.metadata.key());
+    let replaces = advice
+        .filter(|advice| advice.schedule.renew_at.is_some())
+        .map(|advice| advice.id);
+    let ordered = acme::order(&server, &account, &proofs, request, replaces.as_ref(), &answers).await;
     answers.withdraw().await;
     ordered.map_err(|error| error.to_string())
 }
 
-fn server(spec: &AcmeIssuer) -> Result<Server, String> {
+pub(super) fn server(spec: &AcmeIssuer) -> Result<Server, String> {
     let wrong = |error: &dyn std::fmt::Display| format!("spec.acme.caBundle: {error}");
     let roots = BASE64_STANDARD
         .decode(&spec.ca_bundle)

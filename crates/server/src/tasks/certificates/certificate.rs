@@ -14,7 +14,9 @@ use skep_controllers::{
     },
     status_change,
 };
-use skep_server_certificates::{Authority, Issued, KEY, PrivateKey, csr, entry, read, self_signed};
+use skep_server_certificates::{
+    Authority, Issued, KEY, PrivateKey, acme::CertificateId, csr, entry, read, self_signed,
+};
 use skep_state::{Change, Refusal, State};
 use tonic::Status;
 
@@ -41,6 +43,7 @@ pub(super) async fn reconcile(
         .get::<Certificate>(key)
         .filter(|one| !one.metadata.is_deleting())
     else {
+        orders.renewals.forget(key);
         return Ok(None);
     };
     let mut certificate = stored.clone();
@@ -48,7 +51,8 @@ pub(super) async fn reconcile(
         certificate.status.failed_issuance_attempts = None;
         certificate.status.last_failure_time = None;
     }
-    let found = find(&state, &certificate);
+    let mut found = find(&state, &certificate);
+    let ask_at = advise(orders, &state, &certificate, found.as_mut(), is_changed).await;
     let step = next(&state, &certificate, found.as_ref(), now());
     if let Step::Issue(why) = &step {
         let waiting = waiting.filter(|order| order.is_for(&certificate));
@@ -78,7 +82,8 @@ pub(super) async fn reconcile(
         write_status(&network.replica, &certificate, report, &notes).await?;
     }
     Ok(match step {
-        Step::Keep(at) | Step::Wait(at) => Some(at),
+        Step::Keep(at) => ask_at.into_iter().chain([at]).min(),
+        Step::Wait(at) => Some(at),
         Step::Blocked { .. } | Step::Issue(_) => None,
     })
 }
@@ -89,6 +94,27 @@ fn find<'a>(state: &'a State, certificate: &Certificate) -> Option<ExistingSecre
     let authority = AnyIssuer::of(state, certificate).and_then(|issuer| authority(state, issuer).ok());
     let content = long(|| read(secret, authority.as_ref())).map_err(|error| error.to_string());
     Some(ExistingSecret { secret, content })
+}
+
+/// Adds to the content of an ACME certificate when its server wants it renewed; returns when to ask again.
+async fn advise(
+    orders: &Orders,
+    state: &State,
+    certificate: &Certificate,
+    found: Option<&mut ExistingSecret<'_>>,
+    is_changed: bool,
+) -> Option<Time> {
+    let issuer = AnyIssuer::of(state, certificate)?;
+    let spec = issuer.spec().acme.as_ref()?;
+    let found = found?;
+    let content = found.content.as_mut().ok()?;
+    content.is_acme = true;
+    let server = acme::server(spec).ok()?;
+    let id = CertificateId::of(found.secret)?;
+    let key = certificate.metadata.key();
+    let schedule = orders.renewals.advice(&key, id, &server, is_changed).await;
+    content.suggested_renewal = schedule.renew_at;
+    Some(schedule.ask_at())
 }
 
 /// The CA that an issuer signs with.
@@ -124,9 +150,14 @@ async fn issue(
     }
     let outcome = match make(network, (orders, waiting), state, certificate, issuer, found).await {
         Ok(None) => return Ok(Some(now().plus(orders::PAUSE))),
-        Ok(Some((entries, content))) => store(&network.replica, certificate, entries)
-            .await
-            .map(|()| content),
+        Ok(Some((entries, content))) => {
+            let id = CertificateId::of(&filled(certificate, None, entries.clone()));
+            let stored = store(&network.replica, certificate, entries).await;
+            if let Some(id) = id.filter(|_| content.is_acme && stored.is_ok()) {
+                orders.renewals.issued(certificate.metadata.key(), id);
+            }
+            stored.map(|()| content)
+        }
         Err(why) => Err(why),
     };
     let note = match &outcome {
@@ -206,7 +237,7 @@ async fn make(
         } else {
             let key = next_key(spec, found).await?;
             let request = csr(&Vec::from_iter(acme_names(spec)), &spec.common_name, &key).map_err(text)?;
-            let signing = acme::order(network, &orders.dns01, state, issuer, certificate, &request).await?;
+            let signing = acme::order(network, orders, state, issuer, certificate, &request).await?;
             Order::new(certificate, key, signing)
         };
         let Some((key, chain)) = orders.collect(certificate.metadata.key(), order).await? else {
@@ -223,7 +254,10 @@ async fn make(
     };
     let encoding = spec.private_key.as_ref().and_then(|key| key.encoding);
     let entries = issued.entries(&key.pem(encoding.unwrap_or_default()));
-    let content = read(&filled(certificate, None, entries.clone()), None).map_err(text)?;
+    let content = Content {
+        is_acme: issuer.spec().acme.is_some(),
+        ..read(&filled(certificate, None, entries.clone()), None).map_err(text)?
+    };
     check_issued(spec, &content, now())?;
     Ok(Some((entries, content)))
 }

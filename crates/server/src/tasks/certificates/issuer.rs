@@ -47,6 +47,8 @@ pub(super) async fn reconcile(
             "it has an account with the ACME server".to_owned()
         })
     } else if issuer.spec().ca.is_some() {
+        // A CA that has expired by a wrong clock is valid again once the clock is set.
+        again_at = Some(now().plus(PAUSES.1));
         authority(&state, issuer).map(|ca| {
             again_at = Some(ca.not_after());
             format!("its CA is valid until {}", ca.not_after())

@@ -9,6 +9,7 @@ mod http01;
 mod issuer;
 mod orders;
 mod record;
+mod renewals;
 mod wakes;
 
 use std::{sync::Arc, time::Duration};

@@ -6,14 +6,15 @@ use std::{
     time::Duration,
 };
 
-use skep_api::{Certificate, CertificateSpec, ObjectKey, Time};
+use skep_api::{Certificate, CertificateSpec, ObjectKey};
 use skep_server_certificates::{
     PrivateKey,
     acme::{Signing, dns01::Dns01},
 };
 use skep_sys::Locked;
+use tokio::time::Instant;
 
-use crate::clock::now;
+use super::renewals::Renewals;
 
 /// How long one run waits for a signature, and keeps other Certificates waiting.
 const WAIT: Duration = Duration::from_secs(10);
@@ -26,6 +27,7 @@ const AGE_MAX: Duration = Duration::from_secs(24 * 3600);
 /// The state that a leader's ACME orders share.
 pub(super) struct Orders {
     pub(super) dns01: Arc<Dns01>,
+    pub(super) renewals: Renewals,
     waiting: Mutex<HashMap<ObjectKey, Order>>,
 }
 
@@ -34,13 +36,13 @@ pub(super) struct Order {
     key: PrivateKey,
     signing: Signing,
     spec: CertificateSpec,
-    placed: Time,
+    placed: Instant,
 }
 
 impl Order {
     pub(super) fn new(certificate: &Certificate, key: PrivateKey, signing: Signing) -> Self {
         let spec = certificate.spec.clone();
-        let placed = now();
+        let placed = Instant::now();
         Self {
             key,
             signing,
@@ -59,6 +61,7 @@ impl Orders {
     pub(super) fn new(dns01: Arc<Dns01>) -> Self {
         Self {
             dns01,
+            renewals: Renewals::default(),
             waiting: Mutex::default(),
         }
     }
@@ -84,7 +87,7 @@ impl Orders {
             .map_err(|error| error.to_string())?
         {
             Some(chain) => Ok(Some((order.key, chain))),
-            None if now().since(order.placed) > AGE_MAX => {
+            None if order.placed.elapsed() > AGE_MAX => {
                 Err("the ACME server has not signed the order within a day".to_owned())
             }
             None => {
