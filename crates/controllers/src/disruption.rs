@@ -14,6 +14,7 @@ use skep_state::{Change, State, StateEvent};
 
 use crate::{
     Context, Controller, Reconciled,
+    clock::is_pausing,
     pods::{dependents, versions},
 };
 
@@ -149,7 +150,7 @@ fn still_disrupted(
         let waits = pods
             .iter()
             .any(|pod| pod.metadata.name == *name && !pod.metadata.is_deleting());
-        if waits && now < until {
+        if waits && is_pausing(until, DISRUPTION_TIMEOUT, now) {
             result.again_at(now, until);
             disrupted.insert(name.clone(), *granted);
         }

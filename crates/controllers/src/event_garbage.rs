@@ -5,9 +5,9 @@ use std::time::Duration;
 use skep_api::{Event, Kind, ObjectKey, Resource, Time};
 use skep_state::{Change, DeleteOptions, State, StateEvent};
 
-use crate::{Context, Controller, Reconciled};
+use crate::{Context, Controller, Reconciled, clock::is_ahead};
 
-/// Interval between collections.
+/// Interval between collections. Also the longest time between two passes, and so until the manager notices a step of the clock.
 const SWEEP: Duration = Duration::from_secs(60);
 
 /// The most events deleted in one pass; the next one continues.
@@ -64,7 +64,7 @@ impl Controller for EventGarbageCollector {
 }
 
 /// The time of the last write by the servers' clocks, whatever the clock of the event's author says. Only skep's own repetitions
-/// have no field manager.
+/// have no field manager. An event from a clock that was ahead counts as expired: it would outlast all later ones.
 fn written_at(event: &Event, now: Time) -> Time {
     let meta = &event.metadata;
     let by_clients = meta.managed_fields.iter().filter_map(|entry| entry.time).max();
@@ -72,5 +72,6 @@ fn written_at(event: &Event, now: Time) -> Time {
     meta.creation_timestamp
         .max(by_clients)
         .max(repeated)
+        .filter(|time| !is_ahead(*time, now))
         .unwrap_or_default()
 }

@@ -6,6 +6,7 @@ use skep_api::marks::FAILURES;
 use skep_api::{Condition, Pod, Time};
 
 use crate::{
+    clock::is_ahead,
     node::is_taken_for_lost,
     pods::{counts_differently, fails_differently},
 };
@@ -26,15 +27,15 @@ pub(crate) fn is_over(pod: &Pod) -> bool {
 }
 
 /// When a failed pod is replaced.
-pub(crate) fn replaced_at(pod: &Pod) -> Time {
+pub(crate) fn replaced_at(pod: &Pod, now: Time) -> Time {
     let delay = DELAY_FIRST.saturating_mul(1 << failures_before(pod).min(16));
-    ended_at(pod).plus(delay.min(DELAY_MAX))
+    ended_at(pod, now).plus(delay.min(DELAY_MAX))
 }
 
 /// Notes in a pod that it replaces a failed one. A pod that has run for longer than the longest delay starts a new count.
-pub(crate) fn count(pod: &mut Pod, failed: &Pod) {
+pub(crate) fn count(pod: &mut Pod, failed: &Pod, now: Time) {
     let began = failed.metadata.creation_timestamp.unwrap_or_default();
-    if ended_at(failed).since(began) < DELAY_MAX {
+    if ended_at(failed, now).since(began) < DELAY_MAX {
         let failures = failures_before(failed).saturating_add(1);
         pod.metadata
             .annotations
@@ -55,13 +56,18 @@ fn failures_before(pod: &Pod) -> u32 {
     count.and_then(|count| count.parse().ok()).unwrap_or(0)
 }
 
-/// When the pod stopped being ready, or else when it was created.
-fn ended_at(pod: &Pod) -> Time {
+/// When the pod stopped being ready, or else when it was created. The time of a clock that is ahead does not count.
+fn ended_at(pod: &Pod, now: Time) -> Time {
     let ready = Condition::find(&pod.status.conditions, "Ready");
-    ready
-        .and_then(|ready| ready.last_transition_time)
-        .max(pod.metadata.creation_timestamp)
-        .unwrap_or_default()
+    [
+        ready.and_then(|ready| ready.last_transition_time),
+        pod.metadata.creation_timestamp,
+    ]
+    .into_iter()
+    .flatten()
+    .filter(|time| !is_ahead(*time, now))
+    .max()
+    .unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -81,12 +87,16 @@ mod tests {
             pod.status.conditions = vec![ready];
             pod
         };
-        let waits =
-            ["0", "1", "5", "40"].map(|count| replaced_at(&failed(count, 60)).since(at(60)).as_secs());
+        let waits = ["0", "1", "5", "40"]
+            .map(|count| replaced_at(&failed(count, 60), at(60)).since(at(60)).as_secs());
         assert_eq!(waits, [1, 2, 32, 900]);
+        assert!(
+            replaced_at(&failed("0", 1_000_000), at(60)) < at(60),
+            "by a clock that was ahead"
+        );
         let counted = |failed: &Pod| {
             let mut next = pod("web-0").build();
-            count(&mut next, failed);
+            count(&mut next, failed, at(1000));
             failures_before(&next)
         };
         assert_eq!((counted(&failed("2", 60)), counted(&failed("2", 1000))), (3, 0));

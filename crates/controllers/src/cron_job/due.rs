@@ -5,11 +5,7 @@ use std::time::Duration;
 use skep_api::{CronJob, Schedule, Time};
 
 use super::NAME;
-use crate::{EventNote, Reconciled};
-
-/// A last run that lies further ahead than this was started while a clock was wrong, and is forgotten. Until then, clocks
-/// that are set back by a little repeat no run.
-const CLOCK_BACK_MAX: Duration = Duration::from_secs(600);
+use crate::{EventNote, Reconciled, clock};
 
 /// Since when times of the schedule count: since the last run, or since the schedule was changed. Updates the status.
 fn since(cron_job: &mut CronJob, now: Time) -> Time {
@@ -24,7 +20,8 @@ fn since(cron_job: &mut CronJob, now: Time) -> Time {
         status.scheduled_from = Some(created.unwrap_or(now));
         status.observed_schedule = schedule;
     }
-    let is_ahead = |time: &Time| *time > now.plus(CLOCK_BACK_MAX);
+    // A clock that is set back by a little repeats no run.
+    let is_ahead = |time: &Time| clock::is_ahead(*time, now);
     if status.last_schedule_time.as_ref().is_some_and(is_ahead) {
         status.last_schedule_time = None;
         status.scheduled_from = Some(now);

@@ -1,13 +1,19 @@
 //! The jobs of a cron job that run, and those that have ended.
 
-use skep_api::{CronJob, Job, Kind, ObjectReference, Resource};
+use skep_api::{CronJob, Job, Kind, ObjectReference, Resource, Time};
 use skep_state::{Change, DeleteOptions, State};
 
 use super::NAME;
-use crate::{EventNote, Reconciled};
+use crate::{Context, EventNote, Reconciled, clock::is_ahead};
 
 /// Records which jobs run, and when one was last complete.
-pub(super) fn follow(cron_job: &mut CronJob, ended: &[&Job], active: &[&Job], result: &mut Reconciled) {
+pub(super) fn follow(
+    cron_job: &mut CronJob,
+    ended: &[&Job],
+    active: &[&Job],
+    now: Time,
+    result: &mut Reconciled,
+) {
     for job in ended {
         let known = &cron_job.status.active;
         if let Some(end) = job.end()
@@ -36,7 +42,8 @@ pub(super) fn follow(cron_job: &mut CronJob, ended: &[&Job], active: &[&Job], re
     }
     let status = &mut cron_job.status;
     let completed = ended.iter().filter_map(|job| job.status.completion_time);
-    status.last_successful_time = status.last_successful_time.max(completed.max());
+    let times = completed.chain(status.last_successful_time);
+    status.last_successful_time = times.filter(|time| !is_ahead(*time, now)).max();
     status.active = active.iter().map(|job| reference(job)).collect();
 }
 
@@ -51,18 +58,24 @@ fn reference(job: &Job) -> ObjectReference {
     }
 }
 
-/// Deletes the oldest jobs that have ended, beyond the limits.
-pub(super) fn trim(state: &State, cron_job: &CronJob, ended: &[&Job], result: &mut Reconciled) {
+/// Deletes the oldest jobs that have ended, beyond the limits. Those of a clock that was ahead count as the oldest.
+pub(super) fn trim(ctx: &Context<'_>, cron_job: &CronJob, ended: &[&Job], result: &mut Reconciled) {
     let is_complete = |job: &&Job| job.end().is_some_and(|end| end.r#type == Job::COMPLETE);
     let (mut complete, mut failed): (Vec<&Job>, Vec<&Job>) = ended.iter().partition(|job| is_complete(job));
     for (jobs, limit) in [
         (&mut complete, cron_job.spec.successful_jobs_history_limit),
         (&mut failed, cron_job.spec.failed_jobs_history_limit),
     ] {
-        jobs.sort_by_key(|job| (job.metadata.creation_timestamp, &job.metadata.name));
+        jobs.sort_by_key(|job| {
+            let created = job.metadata.creation_timestamp;
+            (
+                created.filter(|time| !is_ahead(*time, ctx.now)),
+                &job.metadata.name,
+            )
+        });
         let surplus = jobs.len().saturating_sub(usize::try_from(limit).unwrap_or(0));
         for job in &jobs[..surplus] {
-            delete(state, cron_job, job, result);
+            delete(ctx.state, cron_job, job, result);
         }
     }
 }

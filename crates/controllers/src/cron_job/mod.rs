@@ -63,8 +63,8 @@ impl Controller for CronJobController {
             .filter(|job| !job.metadata.is_deleting())
             .partition(|job| job.end().is_some());
         let mut wanted = cron_job.clone();
-        history::follow(&mut wanted, &ended, &active, &mut result);
-        history::trim(ctx.state, cron_job, &ended, &mut result);
+        history::follow(&mut wanted, &ended, &active, ctx.now, &mut result);
+        history::trim(ctx, cron_job, &ended, &mut result);
         // A start writes the status itself.
         if !start::next(ctx, &mut wanted, &active, &mut result) && wanted.status != cron_job.status {
             result.changes.push(status_change(wanted));

@@ -181,7 +181,7 @@ fn create<'a>(
             Ok(sample) => wanted.extend(
                 missing
                     .zip(&mut names)
-                    .map(|(missing, name)| pod::like(&sample, missing, name)),
+                    .map(|(missing, name)| pod::like(&sample, missing, name, ctx.now)),
             ),
             Err(why) => refused = Some(why),
         }

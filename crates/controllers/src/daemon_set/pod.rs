@@ -2,7 +2,8 @@
 
 use skep_api::{
     ControllerRevision, DaemonSet, Kind, Node, NodeSelector, NodeSelectorOperator, NodeSelectorRequirement,
-    NodeSelectorTerm, ObjectMeta, OwnerReference, Pod, PodSpec, TaintEffect, Toleration, TolerationOperator,
+    NodeSelectorTerm, ObjectMeta, OwnerReference, Pod, PodSpec, TaintEffect, Time, Toleration,
+    TolerationOperator,
 };
 use skep_scheduler::{Fit, NodeFit};
 use skep_state::State;
@@ -53,12 +54,12 @@ pub(super) fn pod(set: &DaemonSet, revision: &ControllerRevision) -> Pod {
 }
 
 /// The missing pod, as a copy of an admitted one.
-pub(super) fn like(sample: &Pod, missing: &Missing<'_>, name: String) -> Pod {
+pub(super) fn like(sample: &Pod, missing: &Missing<'_>, name: String, now: Time) -> Pod {
     let mut pod = sample.clone();
     pod.metadata.name = name;
     pin(&mut pod.spec, missing.node);
     if let Some(failed) = missing.failed {
-        failed_pods::count(&mut pod, failed);
+        failed_pods::count(&mut pod, failed, now);
     }
     pod
 }

@@ -123,7 +123,7 @@ impl<'a> Pass<'_, 'a> {
         if pod.metadata.is_deleting() {
             return;
         }
-        let at = replaced_at(pod);
+        let at = replaced_at(pod, self.ctx.now);
         if self.ctx.now < at && revision_of(pod) == on.revision {
             return self.result.again_at(self.ctx.now, at);
         }

@@ -7,7 +7,7 @@ use super::{
     revision,
     sets::{SetView, Sets},
 };
-use crate::{Context, Reconciled, pods::is_active};
+use crate::{Context, Reconciled, clock::is_ahead, pods::is_active};
 
 const COMPLETE: &str = "NewReplicaSetAvailable";
 const TIMED_OUT: &str = "ProgressDeadlineExceeded";
@@ -130,6 +130,11 @@ fn watch_deadline(
     let Some(since) = current.last_update_time else {
         return;
     };
+    if is_ahead(since, ctx.now) {
+        // The deadline starts over; the write wakes the deployment.
+        let current = current.clone();
+        return touch(status, ctx.now, current);
+    }
     let deadline = ctx.progress_deadline(since, seconds(deployment.spec.progress_deadline_seconds));
     if ctx.now < deadline {
         return result.again_at(ctx.now, deadline);

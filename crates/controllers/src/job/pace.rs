@@ -18,6 +18,7 @@ use super::{
 use crate::{
     Context, EventNote, Reconciled,
     allowance::Allowance,
+    clock::is_ahead,
     creation::{self, admitted, describe, is_open, note_failure, within_quota},
     names::names_after,
 };
@@ -78,6 +79,8 @@ fn start_or_suspend(job: &mut Job, now: Time, result: &mut Reconciled) {
     if job.spec.is_suspended() {
         job.status.start_time = None;
     } else {
+        // The deadline starts over, instead of lasting until the time of a clock that was ahead.
+        job.status.start_time.take_if(|time| is_ahead(*time, now));
         job.status.start_time.get_or_insert(now.whole_secs());
     }
 }

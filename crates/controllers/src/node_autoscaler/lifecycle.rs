@@ -1,6 +1,6 @@
 //! Follows machines through their phases by what their nodes do, and marks the nodes accordingly.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use skep_api::{
     Machine, MachinePhase, Node, NodePool, PoolAutoscaling, Taint,
@@ -10,12 +10,16 @@ use skep_state::{Change, State};
 
 use super::{Pool, drain, template::CONDITION_TAINTS};
 use crate::{
+    clock::is_ahead,
     node::is_retired,
     node_pool::{is_ready, pool_of},
 };
 
 /// A node that is still ready after this time has not powered off.
 const POWER_OFF_SECONDS: i32 = 300;
+
+/// The longest back-off of a zone: one that ends later is from a clock that was ahead.
+const BACKOFF_MAX: Duration = Duration::from_secs(1800);
 
 pub(super) fn scale_down_taint() -> Taint {
     Taint {
@@ -70,6 +74,10 @@ pub(super) fn advance(pool: &mut Pool<'_>, is_paused: bool, changes: &mut Vec<Ch
     pool.status
         .backoffs
         .retain(|backoff| backoff.zone.is_empty() || stored.spec.zones.contains(&backoff.zone));
+    let latest = pool.now.plus(BACKOFF_MAX);
+    pool.status
+        .backoffs
+        .retain(|backoff| !is_ahead(backoff.until, latest));
     for index in 0..pool.status.machines.len() {
         let mut machine = pool.status.machines[index].clone();
         let ready = pool.node(&machine).is_some_and(is_ready);

@@ -10,6 +10,7 @@ use skep_api::{
 use skep_state::State;
 
 use super::{COMPONENT, NodeAutoscaler};
+use crate::clock::is_ahead;
 use crate::{
     EventNote, Transaction,
     node_pool::{is_ready, pool_of, zone},
@@ -176,12 +177,14 @@ impl<'a> Pool<'a> {
     }
 
     pub(super) fn has_passed(&self, since: Time, seconds: i32) -> bool {
-        self.now.since(since) >= Duration::from_secs(seconds.unsigned_abs().into())
+        is_ahead(since, self.now)
+            || self.now.since(since) >= Duration::from_secs(seconds.unsigned_abs().into())
     }
 
     /// As [`Self::has_passed`], for the timers that give up a machine: only observed time counts.
     pub(super) fn has_lasted(&self, since: Time, seconds: i32) -> bool {
-        self.has_passed(since.max(self.observed_since), seconds)
+        let since = Some(since).filter(|since| !is_ahead(*since, self.now));
+        self.has_passed(since.unwrap_or_default().max(self.observed_since), seconds)
     }
 
     /// # Errors

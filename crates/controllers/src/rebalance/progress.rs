@@ -10,6 +10,7 @@ use skep_state::{Change, DeleteOptions, Precondition, State, Verb};
 use super::{COMPONENT, Move, Moving, describe_fullness, is_better};
 use crate::{
     EventNote, Replicated,
+    clock::is_ahead,
     pods::{dependents, is_active},
     replacement::{self, Replacement, replaceable},
 };
@@ -65,7 +66,7 @@ fn next(state: &State, scheduler: &Scheduler, pod: &Pod, moving: &Moving, now: T
     let Some(set) = &replaceable(state, pod) else {
         return Next::Abort("it is not ready any more, or its replica set is gone".to_owned());
     };
-    if now.since(moving.since) > MOVE_TIMEOUT {
+    if now.since(moving.since) > MOVE_TIMEOUT || is_ahead(moving.since, now) {
         let waited = skep_api::duration::human(MOVE_TIMEOUT);
         return Next::Abort(format!("its replacement did not serve within {waited}"));
     }

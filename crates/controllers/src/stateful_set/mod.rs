@@ -163,7 +163,7 @@ fn create(
             break;
         }
         if let Some(failed) = failed {
-            failed_pods::count(&mut pod, failed);
+            failed_pods::count(&mut pod, failed, ctx.now);
         } else if ctx.state.get::<Pod>(&pod.key()).is_some() {
             failure = Some(format!(
                 "pod {} exists already and does not belong to the set: delete it",

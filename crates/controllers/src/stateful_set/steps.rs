@@ -8,6 +8,7 @@ use super::{members::Members, rolling, target::Target};
 use crate::{
     Context, Reconciled,
     allowance::Allowance,
+    clock::is_pausing,
     failed_pods::{is_over, replaced_at},
     node::is_taken_for_lost,
     pods::is_active,
@@ -106,7 +107,7 @@ impl<'a> Pass<'_, 'a> {
 
     /// Replaces a failed pod after its delay, and at once if it has an old template.
     fn replace_failed(&mut self, ordinal: i32, pod: &'a Pod) {
-        let at = replaced_at(pod);
+        let at = replaced_at(pod, self.ctx.now);
         if self.ctx.now < at && revision_of(pod) == self.target.revision(ordinal).metadata.name {
             return self.result.again_at(self.ctx.now, at);
         }
@@ -168,7 +169,9 @@ impl<'a> Pass<'_, 'a> {
         let (sound, ill): (Vec<&Pod>, Vec<&Pod>) = stale.map(|(_, pod)| *pod).partition(|pod| pod.is_ready());
         let mut delete = Vec::new();
         for pod in ill.into_iter().filter(|pod| !is_taken_for_lost(pod)) {
-            if let Some(until) = recovers_until(self.set, pod).filter(|until| self.ctx.now < *until) {
+            if let Some(until) =
+                recovers_until(self.set, pod).filter(|until| is_pausing(*until, RECOVERY, self.ctx.now))
+            {
                 self.result.again_at(self.ctx.now, until);
             } else if tried < limit {
                 delete.push(pod);

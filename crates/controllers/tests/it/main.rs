@@ -10,6 +10,7 @@ mod address_blocks;
 mod attachments;
 mod broken_routes;
 mod certificates;
+mod clocks;
 mod collectors;
 mod cron_jobs;
 mod daemon_sets;

@@ -316,6 +316,16 @@ impl Sim {
         self.wake_all();
     }
 
+    /// Undoes [`Self::set_clock`].
+    pub(crate) fn correct_clock(&mut self) {
+        let ahead = i64::try_from(std::mem::take(&mut self.set_forward).as_millis()).unwrap();
+        let leases = self.leases.values_mut().map(|lease| &mut lease.renewed);
+        for time in self.timers.values_mut().chain(leases).chain([&mut self.now]) {
+            *time = Time::from_millis(time.as_millis() - ahead);
+        }
+        self.wake_all();
+    }
+
     /// The current monotonic time.
     fn at(&self) -> Duration {
         self.now.since(start()).saturating_sub(self.set_forward)
