@@ -50,6 +50,11 @@ impl Schedule {
         }
     }
 
+    /// Has the next [`Schedule::follow`] plan everything anew: after a step of the clock, the times here are wrong.
+    pub fn resync(&mut self) {
+        self.seen = None;
+    }
+
     /// The time of the next object that is not running.
     pub fn next_at(&self) -> Option<Time> {
         self.next().map(|(at, _)| *at)

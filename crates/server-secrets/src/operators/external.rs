@@ -86,7 +86,7 @@ impl<'a> External<'a> {
             && let Some(data) = self.target.values(&record.keys)
         {
             return Plan {
-                again_in: self.rotation_at(&record).map(|due| due.since(now)),
+                again_in: self.rotation_at(&record, now).map(|due| due.since(now)),
                 change: self.target.change(
                     Content {
                         data,
@@ -144,19 +144,23 @@ impl<'a> External<'a> {
     /// To read a store again does no harm, so only generated values wait for their time.
     fn is_due(&self, last: &Record, wanted: &Record, now: Time) -> bool {
         let is_requested = !wanted.request.is_empty() && wanted.request != last.request;
-        let has_elapsed = self.interval.is_some() && self.rotation_at(last).is_none_or(|due| due <= now);
+        let has_elapsed = self.interval.is_some() && self.rotation_at(last, now).is_none_or(|due| due <= now);
         !self.is_created_once && (last.spec != wanted.spec || is_requested || has_elapsed)
     }
 
     /// A restore creates the Secret anew, which starts a new interval: the restored data knows only the restored password.
-    fn rotation_at(&self, record: &Record) -> Option<Time> {
+    /// A time that is more than an interval ahead is from a wrong clock, and does not count.
+    fn rotation_at(&self, record: &Record, now: Time) -> Option<Time> {
         let created = self
             .target
             .live()?
             .metadata
             .creation_timestamp
             .unwrap_or_default();
-        Some(record.generated_at?.max(created).plus(self.interval?))
+        let interval = self.interval?;
+        let times = [record.generated_at?, created].into_iter();
+        let began = times.filter(|time| time.since(now) <= interval).max()?;
+        Some(began.plus(interval))
     }
 
     async fn content(&self, sources: &Sources) -> Result<Content, String> {

@@ -120,6 +120,10 @@ async fn a_password_changes_only_at_its_time_or_on_request() {
         (92, "a", false),
         (180, "", false),
         (181, "", true),
+        // The clock is ahead for a while.
+        (900, "", true),
+        (182, "", true),
+        (183, "", false),
     ] {
         external
             .metadata

@@ -11,10 +11,7 @@ use skep_sys::Backoff;
 use tokio::time::Instant;
 
 use super::runner::{Queue, TaskKey};
-use crate::clock::now;
-
-/// The longest sleep until a time of the wall clock, which may be set meanwhile.
-const SLEEP_MAX: Duration = Duration::from_secs(600);
+use crate::clock::{StepDetector, now, until};
 
 /// Between the attempts of a key that fails.
 const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(5));
@@ -23,7 +20,7 @@ const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_sec
 pub(super) trait WakeFilter: Send {
     type Key: TaskKey;
 
-    /// The keys to run at the start, and when changes were missed.
+    /// The keys to run at the start, when changes were missed, and after a step of the wall clock.
     fn all(&self, state: &State) -> Vec<Self::Key>;
 
     /// The keys to run after this change.
@@ -46,6 +43,7 @@ pub(super) struct KeyedQueue<F: WakeFilter> {
     filter: F,
     /// The revision up to which changes were followed.
     seen: Option<u64>,
+    clock: StepDetector,
     ready: BTreeSet<F::Key>,
     running: BTreeSet<F::Key>,
     timers: BTreeMap<F::Key, Timer>,
@@ -63,6 +61,7 @@ impl<F: WakeFilter> KeyedQueue<F> {
         Self {
             filter,
             seen: None,
+            clock: StepDetector::default(),
             ready: BTreeSet::new(),
             running: BTreeSet::new(),
             timers: BTreeMap::new(),
@@ -76,6 +75,9 @@ impl<F: WakeFilter> Queue for KeyedQueue<F> {
     type Outcome = Requeue;
 
     fn follow(&mut self, state: &State) {
+        if self.clock.has_stepped(now(), Instant::now()) {
+            self.ready.extend(self.filter.all(state));
+        }
         match self
             .seen
             .replace(state.revision())
@@ -133,11 +135,6 @@ impl Timer {
             Self::Wall(at) => until(at, time),
         }
     }
-}
-
-/// How long to sleep before looking at the wall clock again.
-pub(super) fn until(at: Time, now: Time) -> Duration {
-    at.since(now).min(SLEEP_MAX)
 }
 
 impl WakeFilter for When {
@@ -240,11 +237,16 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_time_of_the_wall_clock_is_not_reached_by_sleeping() {
-        let mut queue = started(&State::default());
+    async fn a_key_that_waits_for_a_time_of_day_runs_after_the_clock_is_set_back() {
+        let state = State::default();
+        let mut queue = started(&state);
         queue.done((), Some(Requeue::At(now().plus(Duration::from_hours(24)))));
-        assert_eq!(queue.next_in(), Some(SLEEP_MAX));
-        advance(SLEEP_MAX).await;
-        assert_eq!(queue.take(), None);
+        queue.follow(&state);
+        assert_eq!(queue.next_in(), Some(Duration::from_secs(20)));
+        // Only the monotonic clock advances.
+        advance(Duration::from_hours(48)).await;
+        assert_eq!(queue.take(), None, "the time is not reached by sleeping");
+        queue.follow(&state);
+        assert_eq!(queue.take(), Some(()));
     }
 }

@@ -80,6 +80,10 @@ impl Executor<'_> {
                     Observation::StatusWritten
                 }
                 Action::Requeue(Requeue::OnChange) => return Ok(queue::Requeue::OnChange),
+                // On the wall clock, so that a step into the window is noticed.
+                Action::Requeue(Requeue::After(pause)) if self.source.window.is_some() => {
+                    return Ok(queue::Requeue::At(now().plus(pause)));
+                }
                 Action::Requeue(Requeue::After(pause)) => return Ok(queue::Requeue::After(pause)),
                 Action::Requeue(Requeue::At(time)) => return Ok(queue::Requeue::At(time)),
             };

@@ -8,7 +8,7 @@ use skep_api::{BackupSchedule, Time};
 const RETRY_AFTER: Duration = Duration::from_secs(600);
 
 /// The clocks of two leaders may differ by this much.
-const CLOCK_ERROR: Duration = Duration::from_hours(1);
+const CLOCK_ERROR: Duration = Duration::from_secs(60);
 
 /// `None` for never. Times that were missed come down to one backup.
 pub(super) fn at(schedule: &BackupSchedule, now: Time) -> Option<Time> {
@@ -26,7 +26,7 @@ pub(super) fn at(schedule: &BackupSchedule, now: Time) -> Option<Time> {
     if is_changed && (!last.error.is_empty() || last.repository != schedule.spec.repository) {
         return Some(now);
     }
-    // A clock that was far ahead must not stop all backups.
+    // A clock that was ahead must not put off the backups.
     if last.time > now.plus(CLOCK_ERROR) {
         return Some(now);
     }
@@ -63,10 +63,12 @@ mod tests {
             due(|one| one["status"]["lastAttempt"]["backup"] = "".into()),
             Some(4200)
         );
-        assert_eq!(
-            due(|one| one["status"]["lastAttempt"]["time"] = json!(Time::from_secs(9_000_000))),
-            Some(43_200)
-        );
+        for (last, expected) in [(43_230, 72_000), (45_000, 43_200), (9_000_000, 43_200)] {
+            assert_eq!(
+                due(|one| one["status"]["lastAttempt"]["time"] = json!(Time::from_secs(last))),
+                Some(expected)
+            );
+        }
         assert_eq!(due(|one| one["spec"]["suspend"] = true.into()), None);
         let requested = |one: &mut Value| {
             (one["spec"]["suspend"], one["metadata"]) = (

@@ -4,6 +4,8 @@
 //! else, and a revocation would precede the certificates that it is meant to cover. So the server records the time on disk, and
 //! counts on from that record, or from the time of the other servers, until the machine's clock is set.
 
+mod steps;
+
 use std::{
     fs, io,
     path::Path,
@@ -18,6 +20,7 @@ use skep_sys::{
 };
 use tokio::time::{Instant, sleep};
 
+pub(crate) use self::steps::{StepDetector, until};
 use crate::blocking::long;
 
 /// 2026-01-01, before the first release: a clock that says less is unset.
