@@ -38,7 +38,7 @@ pub struct MemberStatus {
     /// Log entries that the server lacks, as last reported to the leader. `None` if the leader has had no response from it
     /// lately, or this server cannot reach the leader.
     pub reached: Option<u64>,
-    /// For how long the server has lacked committed entries without making progress, from 5 s on. `None` if it keeps up or is
+    /// For how long the server has lacked entries of the leader without making progress, from 5 s on. `None` if it keeps up or is
     /// unreachable, and if the leader is of release 1.0.0.
     // Older servers cannot read a further field here: `peers::message` sends it behind the reply.
     #[serde(skip)]

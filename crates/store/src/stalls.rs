@@ -7,7 +7,7 @@ use tokio::time::Instant;
 /// A shorter pause is no stall: it may be a slow flush, or an append that is repeated.
 const STALL_MIN: Duration = Duration::from_secs(5);
 
-/// The members that lack committed entries, by their numbers.
+/// The members that lack entries, by their numbers.
 #[derive(Debug, Default)]
 pub(crate) struct Stalls(BTreeMap<u64, Lagging>);
 
@@ -21,7 +21,7 @@ struct Lagging {
 }
 
 impl Stalls {
-    /// Takes in the reachable members that lack committed entries, each with the number of entries that it has.
+    /// Takes in the reachable members that lack entries, each with the number of entries that it has.
     pub(crate) fn observe(&mut self, behind: &[(u64, u64)], now: Instant) {
         self.0.retain(|id, _| behind.iter().any(|(other, _)| other == id));
         for &(id, matched) in behind {

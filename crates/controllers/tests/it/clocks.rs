@@ -1,9 +1,13 @@
 //! The leader's clock is a year ahead for a while, and is then corrected: the times that it has left behind stop nothing.
 
-use skep_api::{Condition, CronJob, Deployment, Event, Job, Time};
-use skep_test_kit::{cron_job, deployment, job};
+use skep_api::{
+    Condition, ConditionStatus, CronJob, Deployment, Event, Job, NodePool, Pod, PodDisruptionBudget,
+    StatefulSet, Time,
+};
+use skep_controllers::{Settings, node_autoscaler::NodeAutoscaler};
+use skep_test_kit::{at, cron_job, deployment, job, start, stateful_set};
 
-use crate::sim::Sim;
+use crate::sim::{Sim, manifest};
 
 const YEAR: u64 = 365 * 24 * 3600;
 
@@ -59,4 +63,63 @@ fn the_deadline_of_a_rollout_starts_over() {
     };
     assert_ne!(reason_after(590), "ProgressDeadlineExceeded");
     assert_eq!(reason_after(20), "ProgressDeadlineExceeded");
+}
+
+#[test]
+fn an_update_does_not_wait_for_a_pod_that_fell_ill_in_the_future() {
+    let mut sim = Sim::new();
+    sim.create(stateful_set("web", 2).image("v1"));
+    sim.advance(10);
+    sim.status::<Pod>("web-0", |pod| {
+        let mut unready = Condition::new("Ready", ConditionStatus::False, "", "");
+        unready.last_transition_time = Some(at(YEAR));
+        Condition::set(&mut pod.status.conditions, unready);
+        pod.status.start_time = Some(start());
+    });
+    sim.edit::<StatefulSet>("web", |web| {
+        web.spec.template.spec.containers[0].image = "v2".to_owned()
+    });
+    sim.advance(90);
+    assert!(sim.pods().iter().all(|pod| pod.spec.containers[0].image == "v2"));
+}
+
+#[test]
+fn an_eviction_that_was_granted_in_the_future_takes_nothing_from_a_budget() {
+    let mut sim = Sim::new();
+    sim.create(stateful_set("web", 1));
+    sim.create(manifest(
+        "{apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: {name: all}, spec: {maxUnavailable: 1, selector: {}}}",
+    ));
+    sim.advance(10);
+    sim.status::<PodDisruptionBudget>("all", |budget| {
+        budget.status.disrupted_pods.insert("web-0".to_owned(), at(YEAR));
+    });
+    sim.advance(130);
+    assert_eq!(
+        sim.get::<PodDisruptionBudget>("all").status.disruptions_allowed,
+        1
+    );
+}
+
+#[test]
+fn a_zone_does_not_back_off_until_next_year() {
+    let mut sim = Sim::new();
+    sim.create(manifest(
+        "{apiVersion: skep.io/v1, kind: NodePool, metadata: {name: batch},
+        spec: {maxPerZone: 3, autoscaling: {provider: cloud, resources: {cpu: 2, memory: 4Gi}}}}",
+    ));
+    sim.status::<NodePool>("batch", |pool| {
+        pool.status.back_off("", "sold out".to_owned(), at(YEAR))
+    });
+    let autoscaler = NodeAutoscaler {
+        state: &sim.state,
+        settings: &Settings::default(),
+        now: sim.now,
+        observed_since: sim.now,
+        wakes: &|_| false,
+    };
+    for change in autoscaler.advance().into_iter().flat_map(|one| one.changes) {
+        sim.propose(change).unwrap();
+    }
+    assert_eq!(sim.get::<NodePool>("batch").status.backoffs, []);
 }

@@ -306,6 +306,24 @@ fn a_replacement_that_does_not_serve_in_time_is_abandoned_and_the_pod_left_alone
 }
 
 #[test]
+fn a_move_that_began_while_the_clock_was_ahead_is_abandoned() {
+    let mut led = lopsided();
+    led.kubelet.dead.insert("b".to_owned());
+    led.opt_in("true");
+    led.advance(100);
+    let key = moving(&led.state)[0].metadata.key();
+    led.edit::<Pod>(&key, |pod| {
+        let mut mark = skep_controllers::Moving::of(pod).unwrap();
+        mark.since = mark.since.plus(Duration::from_hours(24));
+        let mark = serde_json::to_string(&mark).unwrap();
+        let name = skep_api::well_known::REBALANCE_MOVE.to_owned();
+        pod.metadata.annotations.insert(name, mark);
+    });
+    led.advance(320);
+    assert_eq!(led.reported(&["RebalancingGivenUp"]).len(), 1);
+}
+
+#[test]
 fn a_rollout_comes_before_rebalancing() {
     let mut led = lopsided();
     led.invariant = Box::new(|_| {});

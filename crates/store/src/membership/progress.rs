@@ -58,11 +58,12 @@ impl Inner {
 
 /// Keeps the record of stalls up to date; to be called with each change of the metrics.
 pub(crate) fn observe_stalls(peers: &Peers, metrics: &RaftMetrics<Types>) {
-    let committed = metrics.local_committed.next_index();
+    // Not only the committed entries: if the quorum needs the stalled member, none is committed without it.
+    let end = metrics.last_log_index.map_or(0, |index| index + 1);
     let members = metrics.replication.iter().flatten();
     let behind: Vec<(u64, u64)> = members
         .map(|(id, last)| (*id, last.next_index()))
-        .filter(|(id, matched)| *id != metrics.id && *matched < committed && is_reached(peers, metrics, *id))
+        .filter(|(id, matched)| *id != metrics.id && *matched < end && is_reached(peers, metrics, *id))
         .collect();
     peers.stalls.locked().observe(&behind, Instant::now());
 }

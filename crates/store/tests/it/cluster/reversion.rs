@@ -148,6 +148,23 @@ async fn a_voter_that_answers_but_takes_no_entries_is_stalled_until_it_does() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_voter_that_holds_up_all_commits_is_stalled_too() {
+    let servers = Servers::start(2, Net::new(6)).await;
+    let store = servers.store(servers.leader().await);
+    let stalled = servers.follower().await;
+    servers.net.limit_size(stalled, SMALL_BYTES);
+    let noticed = async {
+        until("the stall is noticed", async || {
+            let status = status(&store, stalled).await;
+            status.is_some_and(|status| status.stalled.is_some())
+        })
+        .await;
+        servers.net.heal();
+    };
+    drop(tokio::join!(write(&store, "a", LARGE_BYTES), noticed));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_learner_that_takes_no_entries_gets_no_vote() {
     let mut servers = Servers::start(1, Net::new(5)).await;
     let store = servers.store(1);
