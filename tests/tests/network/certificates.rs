@@ -140,6 +140,10 @@ spec:
 ",
         BASE64_STANDARD.encode(ca)
     ));
+    // `wait` fails for an object that does not exist.
+    eventually("the Ingress has its Certificate", SOON, || {
+        (cluster.skep(&["get", "certificate/shop"]).code == 0).then_some(())
+    });
     let ready = [
         "wait",
         "--for=condition=Ready",
