@@ -13,6 +13,9 @@ use crate::{clock::now, join, replica::Replica, usage::Usage};
 
 const STORE_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// A slow disk may hold a server up for this long.
+const STALL_MAX: Duration = Duration::from_secs(15);
+
 /// The members as the leader sees them.
 pub(super) struct RollCall {
     servers: Vec<Server>,
@@ -46,7 +49,7 @@ impl RollCall {
             name: status.member.name,
             votes: status.role == Role::Voter,
             is_reached: status.leads || status.reached.is_some(),
-            stalled: None,
+            stalled: status.stalled.filter(|stalled| *stalled > STALL_MAX),
             sighting: None,
         });
         Some(Self {
