@@ -28,6 +28,10 @@ skep status notify alerts --alertmanager http://192.168.99.254:9093
 skep status notify alive --heartbeat http://192.168.99.254:8080/alive
 skep status notify hook --webhook http://192.168.99.254:8080/hook";
 
+const BROKEN_INGRESS: &str = "skep apply -f - <<END
+{apiVersion: networking.k8s.io/v1, kind: Ingress, metadata: {name: shop}, spec: {defaultBackend: {service: {name: gone, port: {number: 80}}}}}
+END";
+
 /// A server at the switch that records requests: see [`heard`].
 pub(super) fn start_receiver(site: &Site) -> Background {
     fs::write(site.shared("receiver.py"), include_str!("receiver.py")).expect("a writable directory");
@@ -85,7 +89,7 @@ fn each_receiver_hears_of_a_finding_once_and_of_its_end_also_after_an_outage() {
 
     // The mail server is away from before the finding begins until after it has ended.
     servers.pop();
-    site.ok(1, "skep create ingress shop --rule 'shop.example.com/*=gone:80'");
+    site.ok(1, BROKEN_INGRESS);
     assert_eq!(site.run(1, "skep status --check").code, 2);
     let (alerts, topic) = (
         "curl -sf localhost:9093/api/v2/alerts",
@@ -132,7 +136,7 @@ fn one_of_three_servers_speaks_and_the_last_one_does_without_a_quorum() {
         assert!(join(&mut site, 1, machine, "server"));
     }
     let _receiver = start_receiver(&site);
-    site.until(1, "[ $(skep member list | grep -c 'voter *Ready') = 3 ]");
+    site.until(1, "[ $(skep member list | grep -cw Ready) = 3 ]");
     site.until(
         1,
         "skep status notify hook --webhook http://192.168.99.254:8080/hook",
