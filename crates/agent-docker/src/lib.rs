@@ -21,6 +21,7 @@ mod logs;
 mod lost_exits;
 mod network;
 mod processes;
+mod procfs;
 mod resources;
 mod stack_networks;
 mod stats;
@@ -32,6 +33,7 @@ mod warnings;
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::PathBuf,
+    sync::atomic::{AtomicBool, Ordering},
     time::{Duration, SystemTime},
 };
 
@@ -39,8 +41,8 @@ use async_trait::async_trait;
 use futures::stream::BoxStream;
 use skep_agent_runtime::{
     Activity, AttachSpec, CgroupSpec, Container, ContainerEvent, ContainerId, ContainerSpec, Credentials,
-    EngineInfo, EngineStats, Exec, ExecSpec, ImageInfo, LogOptions, Network, NetworkInfo, Output, Runtime,
-    RuntimeError, Usage,
+    EngineInfo, EngineStats, Exec, ExecSpec, ImageInfo, LogOptions, Network, NetworkInfo, Output, Process,
+    Runtime, RuntimeError, Usage,
 };
 use skep_sys::Locked;
 use tokio::sync::Mutex;
@@ -61,6 +63,10 @@ pub struct Docker {
     paused: std::sync::Mutex<BTreeSet<String>>,
     /// The engine's data directory, as last reported.
     root: std::sync::Mutex<Option<PathBuf>>,
+    /// True if the engine has named containerd among its components.
+    has_containerd: AtomicBool,
+    /// True once the process of a container has been seen in `/proc`.
+    sees_processes: AtomicBool,
     kills: lost_exits::Kills,
     warnings: warnings::Warnings,
 }
@@ -83,9 +89,22 @@ impl Docker {
             holder_image: Mutex::new(()),
             paused: std::sync::Mutex::default(),
             root: std::sync::Mutex::default(),
+            has_containerd: AtomicBool::new(false),
+            sees_processes: AtomicBool::new(false),
             kills: lost_exits::Kills::default(),
             warnings: warnings::Warnings::default(),
         }
+    }
+
+    /// Passes on a container that the engine has reported, with a corrected exit code.
+    fn reported(&self, container: Container) -> Container {
+        if container.pid > 0
+            && !self.sees_processes.load(Ordering::Relaxed)
+            && procfs::belongs_to(container.pid, &container.id)
+        {
+            self.sees_processes.store(true, Ordering::Relaxed);
+        }
+        self.kills.correct(container)
     }
 }
 
@@ -102,6 +121,8 @@ impl Runtime for Docker {
         let version = client.version().await.map_err(error::from)?;
         flavour::check(&version)?;
         let containerd = flavour::component_version(&version, "containerd");
+        self.has_containerd
+            .fetch_or(containerd.is_some(), Ordering::Relaxed);
         let version = version.version.unwrap_or_default();
         let info = client.info().await.map_err(error::from)?;
         let has_selinux = confinement::has(&info, "selinux");
@@ -134,6 +155,16 @@ impl Runtime for Docker {
             warnings: info.warnings.unwrap_or_default(),
             unsupported,
         })
+    }
+
+    /// `/version` asks containerd for its version, and omits it after an error. `/_ping`, lists and inspections do not ask it.
+    async fn ping(&self) -> Result<(), RuntimeError> {
+        let version = self.client().await?.version().await.map_err(error::from)?;
+        let containerd = flavour::component_version(&version, "containerd");
+        if containerd.is_none() && self.has_containerd.load(Ordering::Relaxed) {
+            return Err(RuntimeError::Engine("dockerd cannot reach containerd".to_owned()));
+        }
+        Ok(())
     }
 
     async fn ensure_network(&self, network: &Network) -> Result<bool, RuntimeError> {
@@ -248,9 +279,18 @@ impl Runtime for Docker {
         usage::of(&self.client().await?, id, with_disk).await
     }
 
+    async fn writable_layer(&self, id: &str) -> Option<PathBuf> {
+        usage::writable_layer(&self.client().await.ok()?, id).await
+    }
+
+    fn process(&self, pid: i32) -> Option<Process> {
+        let is_visible = pid > 0 && self.sees_processes.load(Ordering::Relaxed);
+        is_visible.then(|| procfs::process(pid))?
+    }
+
     async fn container(&self, id: &str) -> Result<Option<Container>, RuntimeError> {
         let found = lifecycle::find(&self.client().await?, id).await?;
-        Ok(found.map(|container| self.kills.correct(container)))
+        Ok(found.map(|container| self.reported(container)))
     }
 
     async fn containers(&self, labels: &BTreeMap<String, String>) -> Result<Vec<Container>, RuntimeError> {
@@ -265,7 +305,7 @@ impl Runtime for Docker {
         let found = lifecycle::list(&self.client().await?, &convert::label_filters(labels), known).await?;
         Ok(found
             .into_iter()
-            .map(|container| self.kills.correct(container))
+            .map(|container| self.reported(container))
             .collect())
     }
 

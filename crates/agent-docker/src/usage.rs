@@ -1,6 +1,9 @@
 //! Measures the resource usage of containers.
 
-use std::{collections::HashMap, path::Path};
+use std::{
+    collections::HashMap,
+    path::{Path, PathBuf},
+};
 
 use bollard::{
     Docker as Client,
@@ -10,7 +13,7 @@ use bollard::{
 use futures::StreamExt;
 use skep_agent_runtime::{RuntimeError, Usage};
 
-use super::error;
+use super::{error, procfs};
 
 /// The error for a container that joins one with a disabled network. Docker 20.10 answers with empty statistics instead.
 const NO_SANDBOX: &str = "invalid id";
@@ -72,6 +75,19 @@ pub(super) async fn disk(client: &Client, id: &str) -> Result<u64, RuntimeError>
         .and_then(|bytes| u64::try_from(bytes).ok())
         .unwrap_or(0);
     Ok(files + found.log_path.map_or(0, |path| log_bytes(Path::new(&path))))
+}
+
+/// With the containerd image store, the engine does not name the directory, and only a running container shows it.
+pub(super) async fn writable_layer(client: &Client, id: &str) -> Option<PathBuf> {
+    let found = client.inspect_container(id, None).await.ok()?;
+    if let Some(named) = found
+        .graph_driver
+        .and_then(|mut driver| driver.data.remove("UpperDir"))
+    {
+        return Some(named.into());
+    }
+    let pid = i32::try_from(found.state?.pid?).ok()?;
+    procfs::belongs_to(pid, id).then(|| procfs::upper_directory(pid))?
 }
 
 /// The size of the log with its rotated files.

@@ -9,7 +9,7 @@ use skep_agent_runtime::{Container, ContainerId, ContainerNetwork, RunState, Run
 use skep_api::Time;
 use skep_sys::Locked;
 
-use crate::spec::{ContainerKind, ContainerLabels};
+use crate::spec::{ContainerKind, ContainerLabels, label};
 
 /// The node's running containers.
 #[derive(Debug, Default)]
@@ -35,6 +35,8 @@ pub struct Run {
     pub name: Option<String>,
     /// True for the one container that has the pod's interface.
     pub owns_network: bool,
+    /// The labels that name its shim, if it shares one: the pod's namespace, and the value of [`label::SHIM`].
+    pub shared_shim: Option<(String, String)>,
     started: Time,
 }
 
@@ -86,6 +88,10 @@ fn entry(container: &Container) -> Option<(ContainerId, Arc<Run>)> {
         pod_uid: labels.pod_uid,
         name: (labels.kind != ContainerKind::Holder).then_some(labels.container_name),
         owns_network: container.network != ContainerNetwork::Shared,
+        shared_shim: container
+            .labels
+            .get(label::SHIM)
+            .map(|shim| (labels.pod_namespace, shim.clone())),
         started,
     };
     Some((run.id.clone(), Arc::new(run)))

@@ -67,6 +67,17 @@ pub enum RunState {
     },
 }
 
+/// A container's first process as the kernel shows it, whatever the engine says.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Process {
+    /// True if it has exited, also if its shim has not reaped it.
+    pub is_dead: bool,
+    /// The process id of its shim, if it has one.
+    pub shim: Option<i32>,
+    /// True if that shim is stopped by a signal, or in uninterruptible sleep.
+    pub is_shim_halted: bool,
+}
+
 /// A container event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ContainerEvent {

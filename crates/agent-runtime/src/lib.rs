@@ -16,7 +16,8 @@ use async_trait::async_trait;
 use futures::stream::BoxStream;
 
 pub use container::{
-    Activity, ActivityKind, Container, ContainerEvent, ContainerEventKind, ContainerNetwork, RunState,
+    Activity, ActivityKind, Container, ContainerEvent, ContainerEventKind, ContainerNetwork, Process,
+    RunState,
 };
 pub use container_spec::{BlockDevice, CgroupSpec, ContainerSpec, Mount, NetworkMode, PortMapping};
 pub use engine::{Credentials, EngineInfo, ImageInfo, Network, NetworkInfo, Usage};
@@ -42,6 +43,9 @@ pub trait Runtime: Send + Sync + 'static {
     /// Version and identity of the engine; also serves as a health check. After the engine was replaced, other calls may fail
     /// until this one has succeeded.
     async fn info(&self) -> Result<EngineInfo, RuntimeError>;
+
+    /// A cheap call that passes all of the engine's daemons, and hangs if one of them does.
+    async fn ping(&self) -> Result<(), RuntimeError>;
 
     /// Creates the pod network, or checks that it is as specified; true if it was not.
     async fn ensure_network(&self, network: &Network) -> Result<bool, RuntimeError>;
@@ -122,6 +126,17 @@ pub trait Runtime: Send + Sync + 'static {
     /// A container's resource usage; `None` if it does not exist. Disk usage is expensive, and included only `with_disk`.
     async fn usage(&self, id: &str, with_disk: bool) -> Result<Option<Usage>, RuntimeError>;
 
+    /// The directory on the node with the files that a container has written; `None` if it cannot be found.
+    async fn writable_layer(&self, _id: &str) -> Option<PathBuf> {
+        None
+    }
+
+    /// The process with a container's [`Container::pid`]; `None` if the engine's processes cannot be seen. Blocks, but does not
+    /// call the engine.
+    fn process(&self, _pid: i32) -> Option<Process> {
+        None
+    }
+
     /// Inspects a container; `None` if it does not exist.
     async fn container(&self, id: &str) -> Result<Option<Container>, RuntimeError>;
 
@@ -172,7 +187,7 @@ pub trait Runtime: Send + Sync + 'static {
         ))
     }
 
-    /// The processes of a running container, as the rows of `ps -ef` with their titles first.
+    /// The processes of a running container, as the rows of `ps -ef` with their titles first. Hangs if its shim does.
     async fn processes(&self, _id: &str) -> Result<Vec<Vec<String>>, RuntimeError> {
         Err(RuntimeError::Invalid(
             "this engine cannot list processes".to_owned(),

@@ -5,12 +5,12 @@ use std::{
     sync::{Arc, Mutex, MutexGuard},
 };
 
-use skep_agent_runtime::{Container, EngineInfo, RunState, Usage};
+use skep_agent_runtime::{Container, EngineInfo, Process, RunState, Usage};
 use skep_sys::Locked;
 
 use crate::{
     hooks::{Connection, Defaults, Hooks},
-    state::State,
+    state::{Hang, State},
 };
 
 /// An engine in memory. Clones share it.
@@ -55,6 +55,16 @@ impl FakeRuntime {
         if away {
             state.outages.send_replace(());
         }
+    }
+
+    /// Makes a part of the engine hang, in place of the previous one. Requests that it held up go on.
+    pub fn hang(&self, part: Hang) {
+        self.lock().hang.send_replace(part);
+    }
+
+    /// Sets what the kernel shows of a process. The engine does not notice it.
+    pub fn set_process(&self, pid: i32, process: Process) {
+        self.lock().processes.insert(pid, process);
     }
 
     /// Makes the creation of networks fail with this message.

@@ -5,8 +5,10 @@
 
 mod engine;
 mod hooks;
+mod pauses;
 mod runtime;
 mod state;
 
 pub use engine::FakeRuntime;
 pub use hooks::{Connection, Hooks, Request};
+pub use state::Hang;

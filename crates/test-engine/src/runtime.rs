@@ -9,8 +9,8 @@ use futures::{
     stream::{self, BoxStream},
 };
 use skep_agent_runtime::{
-    Container, ContainerEvent, ContainerSpec, Credentials, EngineInfo, Exec, ExecInput, ExecSpec, ImageInfo,
-    LogOptions, Network, NetworkInfo, Output, Runtime, RuntimeError, Usage,
+    Container, ContainerEvent, ContainerSpec, Credentials, EngineInfo, EngineStorage, Exec, ExecInput,
+    ExecSpec, ImageInfo, LogOptions, Network, NetworkInfo, Output, Process, Runtime, RuntimeError, Usage,
 };
 use tokio::{
     sync::{mpsc, oneshot},
@@ -18,7 +18,11 @@ use tokio::{
 };
 use tokio_stream::wrappers::{BroadcastStream, ReceiverStream};
 
-use crate::{engine::FakeRuntime, hooks::Request, state::State};
+use crate::{
+    engine::FakeRuntime,
+    hooks::Request,
+    state::{Hang, State},
+};
 
 #[async_trait]
 impl Runtime for FakeRuntime {
@@ -31,6 +35,27 @@ impl Runtime for FakeRuntime {
             ..state.features.clone()
         })
         .await
+    }
+
+    async fn ping(&self) -> Result<(), RuntimeError> {
+        self.pass(&[Hang::Dockerd, Hang::Containerd]).await;
+        self.check()
+    }
+
+    fn storage(&self) -> Option<&dyn EngineStorage> {
+        self.lock().pauses.is_some().then_some(self)
+    }
+
+    fn process(&self, pid: i32) -> Option<Process> {
+        self.lock().processes.get(&pid).copied()
+    }
+
+    async fn processes(&self, id: &str) -> Result<Vec<Vec<String>>, RuntimeError> {
+        let container = self.quick(|state| state.container(id).cloned()).await??;
+        let shim = self.process(container.pid).and_then(|process| process.shim);
+        self.pass(&[Hang::Containerd, Hang::Shim(shim.unwrap_or(0))])
+            .await;
+        Ok(vec![vec!["CMD".to_owned()], vec![container.image]])
     }
 
     async fn ensure_network(&self, network: &Network) -> Result<bool, RuntimeError> {
@@ -169,6 +194,7 @@ impl Runtime for FakeRuntime {
     /// Returns the command and its input as output, with exit code 0; `false` exits with 1.
     async fn exec(&self, id: &str, spec: &ExecSpec) -> Result<Exec, RuntimeError> {
         self.quick(|state| state.container(id).map(|_| ())).await??;
+        self.pass(&[Hang::Containerd]).await;
         let (input, mut inputs) = mpsc::channel(8);
         let (output, outputs) = mpsc::channel(8);
         let (code, exit_code) = oneshot::channel();
@@ -205,6 +231,10 @@ impl FakeRuntime {
         work: impl FnOnce(&mut State) -> T,
     ) -> Result<T, RuntimeError> {
         self.check()?;
+        match request {
+            Request::Quick => self.pass(&[Hang::Dockerd]).await,
+            Request::Launch | Request::Stop(_) => self.pass(&[Hang::Dockerd, Hang::Containerd]).await,
+        }
         let latency = self.connection.latency(request);
         if latency.is_zero() {
             return self.apply(work);
@@ -213,6 +243,14 @@ impl FakeRuntime {
         let answer = self.apply(work)?;
         sleep(latency).await;
         self.check().map(|()| answer)
+    }
+
+    /// Waits while one of these parts hangs.
+    async fn pass(&self, parts: &[Hang]) {
+        let mut hang = self.lock().hang.subscribe();
+        while parts.contains(&hang.borrow_and_update()) {
+            hang.changed().await.expect("the engine has the sender");
+        }
     }
 
     async fn quick<T>(&self, work: impl FnOnce(&mut State) -> T) -> Result<T, RuntimeError> {

@@ -8,12 +8,33 @@ use std::{
 
 use skep_agent_runtime::{
     Container, ContainerEvent, ContainerEventKind, ContainerNetwork, ContainerSpec, EngineInfo, Network,
-    NetworkInfo, NetworkMode, RunState, RuntimeError, Usage,
+    NetworkInfo, NetworkMode, Process, RunState, RuntimeError, Usage,
 };
 use skep_api::Time;
 use tokio::sync::{broadcast, watch};
 
 use crate::hooks::Hooks;
+
+/// The part of the engine that hangs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Hang {
+    /// All requests are answered.
+    #[default]
+    Nothing,
+    /// No request is answered.
+    Dockerd,
+    /// Only lists and inspections are answered.
+    Containerd,
+    /// The shim with this process id does not list the processes of its containers.
+    Shim(i32),
+}
+
+#[derive(Default)]
+pub(crate) struct Pauses {
+    pub(crate) paused: BTreeSet<String>,
+    /// How many of the next pauses fail.
+    pub(crate) failures: u32,
+}
 
 pub(crate) struct State {
     pub(crate) hooks: Box<dyn Hooks>,
@@ -21,6 +42,11 @@ pub(crate) struct State {
     /// Notified when the engine becomes unavailable, which ends the streams of events.
     pub(crate) outages: watch::Sender<()>,
     pub(crate) away: bool,
+    pub(crate) hang: watch::Sender<Hang>,
+    /// What the kernel shows, by process id.
+    pub(crate) processes: BTreeMap<i32, Process>,
+    /// `None` for an engine without a part in volumes.
+    pub(crate) pauses: Option<Pauses>,
     pub(crate) containers: BTreeMap<String, Container>,
     /// Environments by container name.
     pub(crate) environments: BTreeMap<String, Vec<String>>,
@@ -52,6 +78,9 @@ impl State {
             events: broadcast::channel(1024).0,
             outages: watch::Sender::default(),
             away: false,
+            hang: watch::Sender::default(),
+            processes: BTreeMap::new(),
+            pauses: None,
             containers: BTreeMap::new(),
             environments: BTreeMap::new(),
             cpus: BTreeMap::new(),

@@ -2,17 +2,25 @@
 
 pub(crate) mod crun;
 pub(crate) mod leftovers;
+mod processes;
+mod pulse;
 mod resync;
 pub(crate) mod shims;
 mod vanished;
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, atomic::AtomicBool},
+    time::Duration,
+};
 
 use futures::StreamExt;
 use skep_agent_node::{
     Events, Inventory, NodeHealth, NodeIdentity, Outbox, Roster, clock, config::AgentConfig, volumes::Volumes,
 };
-use skep_agent_runtime::{Container, ContainerEvent, ContainerEventKind, EngineInfo, Runtime, RuntimeError};
+use skep_agent_runtime::{
+    Container, ContainerEvent, ContainerEventKind, ContainerId, EngineInfo, Runtime, RuntimeError,
+};
 use skep_api::Time;
 use skep_sys::Backoff;
 use tokio::{
@@ -20,7 +28,7 @@ use tokio::{
     time::{Instant, MissedTickBehavior},
 };
 
-use self::{crun::Crun, leftovers::Leftovers, shims::Shims};
+use self::{crun::Crun, leftovers::Leftovers, processes::ProcessWatch, shims::Shims};
 
 const BACKOFF_MIN: Duration = Duration::from_millis(100);
 const BACKOFF_MAX: Duration = Duration::from_secs(5);
@@ -61,6 +69,8 @@ pub(crate) enum EngineUpdate {
     List(Time, Vec<Container>),
     /// A container event.
     Event(ContainerEvent),
+    /// All containers whose process has ended, although the engine has not said so.
+    Dead(BTreeSet<ContainerId>),
 }
 
 /// The engine's availability.
@@ -78,6 +88,27 @@ pub(crate) async fn follow(
     updates: mpsc::Sender<EngineUpdate>,
     state: watch::Sender<EngineState>,
 ) {
+    let is_late = AtomicBool::new(false);
+    let processes = ProcessWatch::new(
+        engine.runtime.clone(),
+        engine.health.clone(),
+        engine.inventory.clone(),
+        engine.shims.clone(),
+    );
+    tokio::select! {
+        biased;
+        () = reconnect(&engine, &updates, &state) => {}
+        () = pulse::run(&*engine.runtime, &engine.health, &is_late) => {}
+        () = processes.run(&is_late, &updates) => {}
+    }
+}
+
+/// Follows the engine's events and lists, through all its restarts.
+async fn reconnect(
+    engine: &EngineWatch,
+    updates: &mpsc::Sender<EngineUpdate>,
+    state: &watch::Sender<EngineState>,
+) {
     let mut backoff = Backoff::new(BACKOFF_MIN, BACKOFF_MAX);
     // The shortest delay is reserved for a connection that has lasted.
     backoff.next_delay();
@@ -85,7 +116,7 @@ pub(crate) async fn follow(
     let mut has_reported_leftovers = false;
     loop {
         let begin = Instant::now();
-        let error = match follow_once(&engine, &updates, &state, &mut has_reported_leftovers).await {
+        let error = match follow_once(engine, updates, state, &mut has_reported_leftovers).await {
             Ok(()) => RuntimeError::Unavailable("its stream of events has ended".to_owned()),
             Err(error) => error,
         };

@@ -1,8 +1,15 @@
 //! Chooses the shim that a container shares with others: docs/decisions/0045-containers-share-shims.md
 
-use std::{collections::BTreeMap, sync::Mutex, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Mutex,
+    time::Duration,
+};
 
-use skep_agent_node::spec::{ContainerLabels, label};
+use skep_agent_node::{
+    inventory::Run,
+    spec::{ContainerLabels, label},
+};
 use skep_agent_runtime::{Container, RunState};
 use skep_sys::Locked;
 use tokio::time::Instant;
@@ -19,9 +26,34 @@ const MEMBERS_MIN: usize = 8;
 /// How long a placed container may be missing from the engine's lists, while it is created.
 const CREATION_MAX: Duration = Duration::from_secs(180);
 
-/// The members of each shim, by namespace and number. Rebuilt from the containers' labels.
+/// A start or a stop that takes this much longer than expected makes its shim a suspect.
+const CALL_MARGIN: Duration = Duration::from_secs(5);
+
+/// The shared shims, and the calls that wait for any shim.
 #[derive(Default)]
-pub(crate) struct Shims(Mutex<BTreeMap<(String, u32), Members>>);
+pub(crate) struct Shims {
+    /// Rebuilt from the containers' labels.
+    members: Mutex<BTreeMap<Group, Members>>,
+    /// The shims that get no new members, because they hang.
+    closed: Mutex<BTreeSet<Group>>,
+    /// For each start or stop in progress: its pod's uid, and when it is overdue.
+    calls: Mutex<Vec<(String, Instant)>>,
+}
+
+/// A start or a stop in progress.
+pub(crate) struct Call<'a> {
+    shims: &'a Shims,
+    entry: (String, Instant),
+}
+
+/// The pods with an overdue start or stop, and the shared shims on which they are placed.
+pub(super) struct Overdue {
+    pods: BTreeSet<String>,
+    groups: BTreeSet<Group>,
+}
+
+/// A shared shim: its namespace and its number.
+type Group = (String, u32);
 
 type Members = BTreeMap<RunKey, Member>;
 
@@ -43,9 +75,11 @@ impl Shims {
     /// Returns the number of the container's shim in its namespace, and records it in the labels.
     pub(crate) fn place(&self, labels: &mut BTreeMap<String, String>, workload: &str) -> Option<u32> {
         let (namespace, run) = identify(labels)?;
-        let mut shims = self.0.locked();
+        let mut shims = self.members.locked();
         let none = Members::new();
+        let closed = self.closed.locked().clone();
         let open = (0..=u32::MAX)
+            .filter(|number| !closed.contains(&(namespace.clone(), *number)))
             .map(|number| (number, shims.get(&(namespace.clone(), number)).unwrap_or(&none)))
             .filter(|(_, members)| members.len() < MEMBERS_MAX || members.contains_key(&run));
         // Further shims open several at once: a single empty one would get all new containers.
@@ -62,10 +96,34 @@ impl Shims {
         Some(number)
     }
 
+    /// Records a start or a stop in a pod, which is expected to take this long, until the result is dropped.
+    pub(crate) fn call(&self, pod_uid: &str, expected: Duration) -> Call<'_> {
+        let entry = (pod_uid.to_owned(), Instant::now() + expected + CALL_MARGIN);
+        self.calls.locked().push(entry.clone());
+        Call { shims: self, entry }
+    }
+
+    pub(super) fn overdue(&self) -> Overdue {
+        let mut calls = self.calls.locked().clone();
+        calls.retain(|(_, due)| *due <= Instant::now());
+        let pods = BTreeSet::from_iter(calls.into_iter().map(|(pod_uid, _)| pod_uid));
+        let shims = self.members.locked();
+        let awaited = shims
+            .iter()
+            .filter(|(_, members)| members.keys().any(|run| pods.contains(&run.pod_uid)));
+        let groups = awaited.map(|(group, _)| group.clone()).collect();
+        Overdue { pods, groups }
+    }
+
+    /// Sets the shims that get no new members.
+    pub(super) fn close(&self, groups: BTreeSet<Group>) {
+        *self.closed.locked() = groups;
+    }
+
     /// Forgets a container that has ended.
     pub(super) fn remove(&self, labels: &BTreeMap<String, String>) {
         if let Some(((namespace, run), (number, _))) = identify(labels).zip(placement(labels))
-            && let Some(members) = self.0.locked().get_mut(&(namespace, number))
+            && let Some(members) = self.members.locked().get_mut(&(namespace, number))
         {
             members.remove(&run);
         }
@@ -79,17 +137,33 @@ impl Shims {
             } else if let Some(((namespace, run), (number, workload))) =
                 identify(labels).zip(placement(labels))
             {
-                self.0
+                self.members
                     .locked()
                     .entry((namespace, number))
                     .or_default()
                     .insert(run, Member::of(workload));
             }
         }
-        self.0.locked().retain(|_, members| {
+        self.members.locked().retain(|_, members| {
             members.retain(|_, member| member.seen.elapsed() < CREATION_MAX);
             !members.is_empty()
         });
+    }
+}
+
+impl Drop for Call<'_> {
+    fn drop(&mut self) {
+        let mut calls = self.shims.calls.locked();
+        if let Some(index) = calls.iter().position(|entry| *entry == self.entry) {
+            calls.swap_remove(index);
+        }
+    }
+}
+
+impl Overdue {
+    /// True if one of the calls may be waiting for the shim of this container.
+    pub(super) fn may_wait_for(&self, run: &Run) -> bool {
+        self.pods.contains(&run.pod_uid) || group_of(run).is_some_and(|group| self.groups.contains(&group))
     }
 }
 
@@ -100,6 +174,12 @@ impl Member {
             seen: Instant::now(),
         }
     }
+}
+
+/// `None` for a container with a shim of its own.
+pub(super) fn group_of(run: &Run) -> Option<Group> {
+    let (namespace, placement) = run.shared_shim.as_ref()?;
+    Some((namespace.clone(), parse(placement)?.0))
 }
 
 /// Keeps a pod together, then replicas apart, then the shims few and even.
@@ -127,7 +207,11 @@ fn identify(labels: &BTreeMap<String, String>) -> Option<(String, RunKey)> {
 
 /// The shim's number and the workload.
 fn placement(labels: &BTreeMap<String, String>) -> Option<(u32, &str)> {
-    let (number, workload) = labels.get(label::SHIM)?.split_once('/')?;
+    parse(labels.get(label::SHIM)?)
+}
+
+fn parse(placement: &str) -> Option<(u32, &str)> {
+    let (number, workload) = placement.split_once('/')?;
     Some((number.parse().ok()?, workload))
 }
 
@@ -154,7 +238,7 @@ mod tests {
     }
 
     fn sizes(shims: &Shims) -> Vec<usize> {
-        shims.0.locked().values().map(Members::len).collect()
+        shims.members.locked().values().map(Members::len).collect()
     }
 
     #[test]

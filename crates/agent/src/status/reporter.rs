@@ -8,6 +8,7 @@ use std::{
 use skep_agent_node::clock;
 use skep_agent_runtime::ImageInfo;
 use skep_api::{Node, NodeCondition, Struct, convert};
+use skep_observe_evidence::Part;
 use tokio::{
     sync::watch,
     time::{Instant, MissedTickBehavior},
@@ -23,6 +24,8 @@ use crate::engine::EngineState;
 const MEASURED_EVERY: Duration = Duration::from_secs(10);
 const REPORT_EVERY: Duration = Duration::from_secs(300);
 const IMAGES_EVERY: Duration = Duration::from_secs(300);
+const IMAGES_TIMEOUT: Duration = Duration::from_secs(30);
+const SILENCE_MAX: Duration = Duration::from_secs(120);
 
 struct Reporter {
     handles: Arc<Handles>,
@@ -51,8 +54,13 @@ pub(crate) async fn report(
         listed: None,
         reported: None,
     };
+    let witness = handles
+        .health
+        .evidence
+        .witness(Part::Task, "node status", SILENCE_MAX);
     loop {
         reporter.report().await;
+        witness.works();
         let away = engine.borrow().away.is_some();
         tokio::select! {
             _ = tick.tick() => {
@@ -120,10 +128,13 @@ impl Reporter {
         if is_fresh {
             return;
         }
-        if let Ok(images) = self.handles.runtime.images().await {
-            self.images = images;
-            self.listed = Some((Instant::now(), changes));
+        match tokio::time::timeout(IMAGES_TIMEOUT, self.handles.runtime.images()).await {
+            Ok(Ok(images)) => self.images = images,
+            Ok(Err(_)) => return,
+            // The old list stays: an engine that hangs must not hold up the reports that say so.
+            Err(_) => {}
         }
+        self.listed = Some((Instant::now(), changes));
     }
 }
 

@@ -1,4 +1,4 @@
-//! Shared shims and crun, on a machine whose engine is replaced by Docker 28 while skep runs.
+//! Shared shims and crun, on a machine whose engine is replaced by Docker 28 while skep runs; and an engine that hangs.
 
 use std::{collections::BTreeSet, process::Command};
 
@@ -134,4 +134,40 @@ fn a_container_whose_end_docker_has_missed_is_restarted() {
         1,
         "skep exec deployment/first -- id; skep get pods | grep -E '^second.* 1/1 +Running +0'",
     );
+}
+
+#[test]
+fn a_container_that_dies_while_containerd_or_its_shim_hangs_is_unready_and_comes_back() {
+    let site = founded();
+    let pid = |name| {
+        format!(
+            "$(docker inspect -f '{{{{.State.Pid}}}}' $(docker ps -qf label=skep.io/container-name={name}))"
+        )
+    };
+    let hangs = [
+        (
+            "first",
+            "$(cat /run/docker/containerd/containerd.pid)".to_owned(),
+            "PART_ENGINE",
+        ),
+        (
+            "second",
+            format!("$(ps -o ppid= -p {})", pid("second")),
+            "PART_SHIM",
+        ),
+    ];
+    for (name, hung, part) in hangs {
+        deploy(&site, "default", name, 1, "");
+        site.ok(
+            1,
+            &format!(
+                "pid={}; echo {hung} >hung; kill -STOP $(cat hung); kill -9 $pid",
+                pid(name)
+            ),
+        );
+        site.until(1, &format!("skep get pods | grep -E '^{name}.* 0/1 +Running +0'"));
+        site.until(1, &format!("grep fails skep.log | grep {part}"));
+        site.ok(1, "kill -CONT $(cat hung)");
+        site.until(1, &format!("skep get pods | grep -E '^{name}.* 1/1 +Running +1'"));
+    }
 }

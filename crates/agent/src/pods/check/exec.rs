@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use futures::StreamExt;
 use skep_agent_runtime::{Exec, ExecSpec, Output, RuntimeError};
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::timeout;
 
 use super::{CheckError, Target, late};
 
 /// The most bytes of output kept for the message.
 const OUTPUT_MAX: usize = 4096;
 
-/// Timeout for any answer from the engine, if it has not started the command in time.
+/// Timeout for any answer from the engine, if the command has not ended in time.
 const ENGINE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Runs the command without a timeout.
@@ -25,20 +25,24 @@ pub(super) async fn run_within(
     command: &[String],
     limit: Duration,
 ) -> Result<(), CheckError> {
-    let deadline = Instant::now() + limit;
-    match timeout_at(deadline, start(target, command)).await {
-        Ok(exec) => timeout_at(deadline, end(exec?))
-            .await
-            .unwrap_or_else(|_| Err(CheckError::Failed(late(limit)))),
-        Err(_) => Err(unstarted(target, limit).await),
+    match timeout(limit, run(target, command)).await {
+        Ok(result) => result,
+        Err(_) => Err(blame(target, limit).await),
     }
 }
 
-/// Distinguishes an unresponsive engine from a slow command: an engine that is being restarted accepts connections without
-/// answering.
-async fn unstarted(target: &Target, limit: Duration) -> CheckError {
-    match timeout(ENGINE_TIMEOUT, target.runtime.container(&target.id)).await {
-        Ok(Ok(_)) => CheckError::Failed(late(limit)),
+/// Distinguishes an unresponsive engine from a slow command. Otherwise an engine that hangs, or is being restarted, would take
+/// healthy containers out of their Services, and have them restarted.
+async fn blame(target: &Target, limit: Duration) -> CheckError {
+    let runtime = &target.runtime;
+    let answers = async { tokio::try_join!(runtime.ping(), runtime.container(&target.id)) };
+    match timeout(ENGINE_TIMEOUT, answers).await {
+        Ok(Ok(((), container))) => match container.and_then(|container| runtime.process(container.pid)) {
+            Some(process) if process.is_shim_halted => {
+                CheckError::NotRun("the container's shim does not answer".to_owned())
+            }
+            _ => CheckError::Failed(late(limit)),
+        },
         Ok(Err(error)) => CheckError::NotRun(error.to_string()),
         Err(_) => CheckError::NotRun("the engine does not answer".to_owned()),
     }

@@ -282,3 +282,23 @@ async fn only_a_pod_on_the_nodes_network_may_call_the_nodes_loopback() {
         Ok(Passed::Clean)
     );
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_command_that_a_hung_containerd_does_not_run_says_nothing_about_the_container() {
+    let runtime = Arc::new(FakeRuntime::new(&[]));
+    runtime.put(skep_agent_runtime::Container {
+        id: "c1".to_owned(),
+        ..Default::default()
+    });
+    runtime.hang(skep_test_engine::Hang::Containerd);
+    let wanted = serde_json::from_str(r#"{"exec": {"command": ["true"]}}"#).unwrap();
+    let result = probe(
+        &Target {
+            runtime,
+            ..target(80)
+        },
+        &wanted,
+    )
+    .await;
+    assert!(matches!(result, Err(super::CheckError::NotRun(_))), "{result:?}");
+}

@@ -70,7 +70,14 @@ fn of_runs(
     let Some(run) = observed.latest_started(&container.name) else {
         return without_run(desired, observed, container, role, goal, now, known, plan);
     };
-    let state = state(desired, observed, container, role, goal, now, run, plan);
+    let mut state = state(desired, observed, container, role, goal, now, run, plan);
+    if let (Some(ended), Some(evicted)) = (&mut state.terminated, &observed.evicted)
+        && ended.exit_code != 0
+        && ended.message.is_empty()
+    {
+        // Otherwise its exit code would be all that a user is shown.
+        ended.message = format!("evicted: {}", evicted.message.trim_end());
+    }
     let before = if state.waiting.is_some() && run.is_over() {
         Some(run)
     } else {
@@ -81,7 +88,7 @@ fn of_runs(
     ContainerStatus {
         name: container.name.clone(),
         ready: if role.lasts() {
-            up.ready
+            up.ready && !is_doomed(desired, observed, goal, run)
         } else {
             role.is_init()
                 && !run.was_suspended
@@ -105,6 +112,20 @@ fn of_runs(
         container_id: container_id(&run.id),
         ..ContainerStatus::default()
     }
+}
+
+/// True if the run's process is dead, or its restart is decided. The engine may take long to report its end, or hang.
+///
+/// A pod that ends as a whole stays ready by its probes: its endpoints are still `serving`.
+fn is_doomed(desired: &Desired, observed: &Observed, goal: Goal, run: &Run) -> bool {
+    let has_failed = observed
+        .probes
+        .get(&run.id)
+        .is_some_and(|probed| probed.failed.is_some());
+    let is_stopped =
+        observed.stopping.contains_key(&run.id) || observed.failed.contains_key(&Work::Stop(run.id.clone()));
+    let goes_on = goal == Goal::Run && desired.suspension.is_none();
+    observed.dead.contains(&run.id) || goes_on && (has_failed || is_stopped)
 }
 
 #[expect(

@@ -45,6 +45,8 @@ pub(crate) struct Observed {
     pub(crate) working: BTreeSet<Work>,
     /// Containers that are being stopped, with their deadline.
     pub(crate) stopping: BTreeMap<ContainerId, Time>,
+    /// The node's containers whose process has ended, although the engine has not said so. They only stop being ready.
+    pub(crate) dead: Arc<BTreeSet<ContainerId>>,
     /// Failed actions that have not succeeded since.
     pub(crate) failed: BTreeMap<Work, Failure>,
     /// Probe results of running containers.

@@ -31,6 +31,13 @@ impl Manager {
                     inbox.touch(event.id);
                 }
             }
+            EngineUpdate::Dead(dead) => {
+                let changed = &*self.dead ^ &dead;
+                self.dead = Arc::new(dead);
+                for inbox in self.workers.values() {
+                    inbox.dead(&self.dead, &changed);
+                }
+            }
             EngineUpdate::List(requested_at, containers) if self.listed.is_some() => {
                 self.list(requested_at, containers);
             }
@@ -198,6 +205,9 @@ impl Manager {
         ));
         if self.engine_away {
             inbox.engine(true);
+        }
+        if !self.dead.is_empty() {
+            inbox.dead(&self.dead, &self.dead);
         }
         self.workers.insert(uid.clone(), Arc::clone(&inbox));
         let worker = Arc::clone(&self.handles.worker);

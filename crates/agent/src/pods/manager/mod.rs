@@ -20,9 +20,10 @@ use skep_agent_node::{
     link::ServerResponse,
     volumes::Volumes,
 };
-use skep_agent_runtime::{Container, blocking::joined};
+use skep_agent_runtime::{Container, ContainerId, blocking::joined};
 use skep_agent_storage::Storage;
 use skep_api::{Node, Pod};
+use skep_observe_evidence::Part;
 use skep_proto::Assignments;
 use tokio::{
     sync::{mpsc, watch},
@@ -44,6 +45,12 @@ use crate::{
 
 /// A reachable server may take this long to send the assignments; then the checkpoint is followed all the same.
 const ASSIGNMENTS_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// An idle manager gives evidence this often.
+const EVIDENCE_EVERY: Duration = Duration::from_secs(60);
+
+/// Longer than the timeout of a call to the engine, for which the manager may wait.
+const SILENCE_MAX: Duration = Duration::from_secs(300);
 
 /// The handles used by the pod manager.
 pub(crate) struct Handles {
@@ -84,6 +91,8 @@ pub(crate) struct Manager {
     /// The checkpointed assignments, until a server sends new ones.
     saved: Option<Saved>,
     engine_away: bool,
+    /// The containers whose process has ended, although the engine has not said so.
+    dead: Arc<BTreeSet<ContainerId>>,
     /// Images of assigned pods, which are never removed.
     images_in_use: watch::Sender<BTreeSet<String>>,
     network: NetworkState,
@@ -138,6 +147,7 @@ impl Manager {
             source: Source::None,
             saved: Some(saved),
             engine_away: handles.health.barred().is_some(),
+            dead: Arc::default(),
             images_in_use,
             network: NetworkState::Unknown,
             network_retry: Retry::now(),
@@ -158,7 +168,13 @@ impl Manager {
         tokio::pin!(offline_timer);
         let mut machine = self.handles.machine.subscribe();
         let mut ipv6 = self.handles.network.ipv6_changes();
+        let witness = self
+            .handles
+            .health
+            .evidence
+            .witness(Part::Task, "pod manager", SILENCE_MAX);
         loop {
+            witness.works();
             let wants_network = self.wants_network();
             let network_again = self.network_retry.at;
             tokio::select! {
@@ -170,6 +186,7 @@ impl Manager {
                     Some(update) => self.engine(update),
                     None => return,
                 },
+                () = tokio::time::sleep(EVIDENCE_EVERY) => {}
                 Some(eviction) = evictions.recv() => self.evict(eviction),
                 Some(done) = self.tasks.join_next() => self.finish(done),
                 () = tokio::time::sleep_until(network_again), if wants_network => self.set_up_network().await,

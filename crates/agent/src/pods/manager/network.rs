@@ -6,7 +6,7 @@ use skep_agent_node::{Bridge, Ipam, spec::label};
 use skep_agent_runtime::{Network, RuntimeError};
 use skep_api::{Node, Pod};
 use skep_sys::Backoff;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 use super::{Manager, NetworkState, Source};
 use crate::engine::leftovers;
@@ -17,6 +17,9 @@ const WAIT_MAX: Duration = Duration::from_secs(60);
 
 /// How often an existing bridge is checked: `docker network prune` takes it away while no container is on it.
 const CHECK_EVERY: Duration = Duration::from_secs(5);
+
+/// An engine that hangs holds up the updates of all pods for so long at such a check.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A bridge that was seen this long ago is checked before a new pod starts.
 const SEEN_WITHIN: Duration = Duration::from_secs(1);
@@ -120,7 +123,14 @@ impl Manager {
             labels: self.handles.identity.labels(),
             notes: BTreeMap::from([(label::DATA_DIR.to_owned(), data_dir)]),
         };
-        match leftovers::ensure_network(&self.handles.leftovers, &network).await {
+        let ensured = leftovers::ensure_network(&self.handles.leftovers, &network);
+        let ensured = if self.network == NetworkState::Ready {
+            let late = RuntimeError::Unavailable("timed out".to_owned());
+            timeout(CHECK_TIMEOUT, ensured).await.unwrap_or(Err(late))
+        } else {
+            ensured.await
+        };
+        match ensured {
             Ok(is_new) => {
                 self.have_network(&network, is_new);
                 if self.source == Source::Server

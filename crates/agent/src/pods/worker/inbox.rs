@@ -40,6 +40,8 @@ pub(crate) struct Updates {
     pub(crate) probed: BTreeMap<ContainerId, Probed>,
     /// Whether the engine is away.
     pub(crate) engine_away: Option<bool>,
+    /// The node's containers whose process has ended, although the engine has not said so.
+    pub(crate) dead: Option<Arc<BTreeSet<ContainerId>>>,
     /// The pod is to go for what the node is short of.
     pub(crate) evicted: Option<Evicted>,
     /// Work that failed for a missing dependency may succeed now.
@@ -89,6 +91,16 @@ impl Inbox {
     /// The engine went away or came back.
     pub(crate) fn engine(&self, away: bool) {
         self.update(|updates| updates.engine_away = Some(away));
+    }
+
+    /// The node's containers whose process has ended. Wakes an idle pod only if one of its own is among the `changed` ones.
+    pub(crate) fn dead(&self, dead: &Arc<BTreeSet<ContainerId>>, changed: &BTreeSet<ContainerId>) {
+        let mut updates = self.lock();
+        updates.dead = Some(Arc::clone(dead));
+        let is_affected = |own: &BTreeMap<ContainerId, bool>| own.keys().any(|id| changed.contains(id));
+        if updates.idle_with.as_ref().is_none_or(is_affected) {
+            self.arrived.notify_one();
+        }
     }
 
     /// Work that failed for a missing dependency may succeed now. An idle pod has no such work, and is not woken.

@@ -233,6 +233,10 @@ async fn created(
 /// Starts it; where the agent connects pods and the network namespace is this container's, `connects`, it connects the pod.
 async fn start(job: &Job, run: &mut Run, connects: bool) -> Result<(), RuntimeError> {
     let has_own_network = job.executor.config.connects_pods();
+    let _call = job
+        .executor
+        .shims
+        .call(&job.desired.pod.metadata.uid, Duration::ZERO);
     if has_own_network {
         connect::serve_names(&job.executor.network, &job.executor.config, &job.desired.pod).await?;
         job.executor.runtime.start(&run.id).await?;

@@ -32,6 +32,7 @@ pub(super) async fn stop(job: &Job, name: &str, id: &str, grace: Duration, pre_s
         left = grace.saturating_sub(begin.elapsed()).max(AFTER_HOOK_MIN);
     }
     let runtime = &job.executor.runtime;
+    let _call = job.executor.shims.call(&job.desired.pod.metadata.uid, left);
     if let Err(error) = runtime.stop(id, left).await {
         let problem = Problem::engine("FailedKill", &error);
         if !problem.passing {

@@ -45,6 +45,9 @@ impl Worker {
         if let Some(evicted) = updates.evicted {
             self.observed.evicted.get_or_insert(evicted);
         }
+        if let Some(dead) = updates.dead {
+            self.observed.dead = dead;
+        }
         if let Some(away) = updates.engine_away {
             self.observed.engine_away = away;
         }

@@ -7,7 +7,7 @@ use expect_test::expect;
 use super::check;
 use crate::pods::lifecycle::{
     Probed,
-    fixture::{one, story},
+    fixture::{Story, one, story},
 };
 
 #[test]
@@ -183,4 +183,28 @@ fn only_the_last_dead_run_is_kept() {
     }
     let attempts: Vec<u32> = story.observed.runs["web"].iter().map(|run| run.attempt).collect();
     assert_eq!(attempts, [2, 3]);
+}
+
+#[test]
+fn a_container_that_is_dead_or_to_be_restarted_is_not_ready_while_the_engine_hangs() {
+    let symptoms: [fn(&mut Story); 3] = [
+        |story| story.observed.dead = Arc::new([story.id("web")].into()),
+        |story| {
+            let failed = Probed {
+                failed: Some("liveness"),
+                ..Probed::default()
+            };
+            story.observed.probes.insert(story.id("web"), failed);
+        },
+        |story| story.desired.hashes = Arc::new(BTreeMap::from([("web".to_owned(), "new".to_owned())])),
+    ];
+    for symptom in symptoms {
+        let mut story = one("");
+        story.desired.hashes = Arc::new(BTreeMap::from([("web".to_owned(), "old".to_owned())]));
+        assert!(story.settle().observed.status.container_statuses[0].ready);
+        story.hangs = true;
+        symptom(&mut story);
+        let web = &story.settle().observed.status.container_statuses[0];
+        assert!(web.state.running.is_some() && !web.ready, "{web:?}");
+    }
 }
