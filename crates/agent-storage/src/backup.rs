@@ -14,14 +14,14 @@ use skep_agent_runtime::blocking::blocking;
 use tokio::sync::{OwnedRwLockReadGuard, OwnedRwLockWriteGuard, mpsc};
 
 use super::{
-    Result, Source, Storage, StorageError,
+    DIRECTORY, Result, Source, Storage, StorageError,
     archive::{self, Compression, Piece, Selection},
     changes::{Listing, Unchanged},
     directory::{self, Scratch},
     error::At,
     in_place::SINGLE_FILE,
     mounts::Opened,
-    pause, program, space, stall,
+    pause, program, read_only, space, stall,
 };
 
 /// A copy leaves this much of a disk in any case: a server on it needs its reserve.
@@ -86,7 +86,12 @@ pub async fn read_base(storage: &Storage, source: &Source, out: &mpsc::Sender<Pi
     }
     let [listed, flushed, confirmed] = [(); 3].map(|()| data.path.clone());
     let list = blocking(move || Listing::of(&listed));
-    let before = pause::during(storage, source.writers(storage).await?, out.closed(), list).await?;
+    let writers = if is_immutable(&data.path).await {
+        Vec::new()
+    } else {
+        source.writers(storage).await?
+    };
+    let before = pause::during(storage, writers, out.closed(), list).await?;
     let mut handovers = storage.handovers.subscribe();
     let reading = storage.lock_shared(&base_lock(&id)).await;
     drop(alone);
@@ -133,28 +138,38 @@ async fn copy_and_send(
 ) -> Result<()> {
     let ids = BTreeSet::from_iter(sources.iter().map(|(source, _)| source.id()));
     let mut writers = Vec::new();
-    for (source, _) in &sources {
-        writers.extend(source.writers(storage).await?);
+    let mut opened = Vec::new();
+    let mut immutable = Vec::new();
+    for (source, form) in sources {
+        let data = source.open(storage).await?;
+        let can_change = !is_immutable(&data.path).await;
+        if can_change {
+            writers.extend(source.writers(storage).await?);
+        } else {
+            immutable.push(data.path.clone());
+        }
+        opened.push((source, form, data, can_change));
     }
     writers.sort_by(|one, other| one.id.cmp(&other.id));
     writers.dedup_by(|one, other| one.id == other.id);
     let is_in_use = !writers.is_empty();
-    let mut mounts: Vec<Opened> = Vec::new();
+    // With whether the source is copied.
+    let mut mounts: Vec<(Opened, bool)> = Vec::new();
     let mut members = Vec::new();
-    for (source, form) in sources {
-        let data = source.open(storage).await?;
+    for (source, form, data, can_change) in opened {
         let mut copy = None;
-        if is_in_use || data.path.is_file() {
-            let scratch = Scratch::for_backup(&source.scratch_location(storage)?)?;
+        if is_in_use && can_change || data.path.is_file() {
+            let scratch = scratch_for(storage, &source)?;
             copy = Some(scratch.path.clone());
             scratches.push(scratch);
         }
-        members.push(Member {
+        let member = Member {
             data: data.path.clone(),
             form,
             copy,
-        });
-        mounts.push(data);
+        };
+        mounts.push((data, member.copy.is_some()));
+        members.push(member);
     }
     check_whole_copies(storage, &members).await?;
     let stage_all = async {
@@ -166,21 +181,40 @@ async fn copy_and_send(
     };
     let staged = pause::during(storage, writers, out.closed(), stage_all).await?;
     if is_in_use {
-        mounts.clear();
+        mounts.retain(|(_, is_copied)| !is_copied);
         start_locks.clear();
-        return send_all(staged, out).await;
+        return send_all(staged, &immutable, out).await;
     }
     // The sources are read in place, under their locks. If the relay ends, so does tar, before they are unmounted.
     let (inner, pieces) = mpsc::channel(1);
-    let sent = async move { send_all(staged, &inner).await };
+    let sent = async move { send_all(staged, &immutable, &inner).await };
     let (relayed, sent) = tokio::join!(stall::relay(storage, &ids, pieces, out), sent);
     relayed.and(sent)
 }
 
-async fn send_all(staged: Vec<Staged>, out: &mpsc::Sender<Piece>) -> Result<()> {
+/// On the source's own disk, or else, as when that is read-only, in the data directory.
+fn scratch_for(storage: &Storage, source: &Source) -> Result<Scratch> {
+    let elsewhere = || Scratch::for_backup(&storage.data_dir.join(DIRECTORY).join(source.id()));
+    Scratch::for_backup(&source.scratch_location(storage)?).or_else(|error| elsewhere().map_err(|_| error))
+}
+
+/// Files on a read-only file system need neither a pause nor a copy.
+async fn is_immutable(data: &Path) -> bool {
+    let data = data.to_owned();
+    blocking(move || read_only::is_immutable(&data)).await
+}
+
+/// No file ends unless the `immutable` sources still are so.
+async fn send_all(staged: Vec<Staged>, immutable: &[PathBuf], out: &mpsc::Sender<Piece>) -> Result<()> {
     send(out, Piece::Copied).await?;
     for one in staged {
         one.send(out).await?;
+        for data in immutable {
+            if !is_immutable(data).await {
+                let why = "its read-only disk became writable during the backup: try again";
+                return Err(StorageError::NotNow(why.to_owned()));
+            }
+        }
         send(out, Piece::End).await?;
     }
     Ok(())

@@ -14,6 +14,7 @@ pub mod csi;
 mod departure;
 mod detach;
 mod directory;
+mod disks;
 mod error;
 mod fs_group;
 mod held;
@@ -25,6 +26,7 @@ mod pause;
 mod populate;
 mod program;
 mod quota;
+mod read_only;
 mod reconciler;
 mod relabel;
 pub mod replication;
@@ -53,6 +55,7 @@ pub use self::{
     backup::{Form, back_up, read_base},
     changes::Listing,
     detach::detach_all,
+    disks::watch_disks,
     error::StorageError,
     held::{Held, complete, hold, record_use},
     mounts::clear as clear_mounts,
@@ -162,5 +165,7 @@ fn size_bytes(volume: &PersistentVolume) -> u64 {
     u64::try_from(volume.size().units()).unwrap_or(0)
 }
 
+#[cfg(test)]
+mod fault_tests;
 #[cfg(test)]
 mod tests;

@@ -5,16 +5,23 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
     path::Path,
+    pin::pin,
     time::Duration,
 };
 
 use skep_agent_node::{PodEvent, spec::label};
 use skep_agent_runtime::{Container, RunState, RuntimeError, blocking::blocking};
+use skep_sys::Backoff;
 
 use super::{Result, Storage, StorageError, backend::engine, directory, error::At, space, users};
 
 /// The delay before a call is repeated while the engine is unavailable.
 const ENGINE_RETRY: Duration = Duration::from_secs(1);
+
+/// runc gives up freezing a cgroup whose processes are busy forking or waiting for a disk. These delays add up to 23 s.
+const PAUSE_TRIES: u32 = 6;
+const PAUSE_RETRY_MIN: Duration = Duration::from_secs(1);
+const PAUSE_RETRY_MAX: Duration = Duration::from_secs(8);
 
 /// Lists the paused containers, so that the next agent resumes them if this one is killed.
 const RECORD: &str = "node.paused";
@@ -73,28 +80,21 @@ pub(super) async fn during<T>(
     if writers.is_empty() {
         return read.await;
     }
+    let mut abandoned = pin!(abandoned);
     // One at a time: two volumes may belong to the same pod.
     let _alone = storage.lock("/pause").await;
-    let record = storage.data_dir.join(RECORD);
-    let ids: Vec<&str> = writers.iter().map(|writer| writer.id.as_str()).collect();
-    fs::write(&record, ids.join("\n")).at("write", &record)?;
+    let writers = pause_with_retries(storage, writers, &mut abandoned).await?;
     record_event(
         storage,
         &writers,
         "Paused",
         "the pod is paused while its volume is copied",
     );
-    let copied = async {
-        for id in ids {
-            engine(storage)?.pause(id).await?;
-        }
-        tokio::select! {
-            biased;
-            () = abandoned => Err(StorageError::BrokenOff),
-            copied = read => copied,
-        }
-    }
-    .await;
+    let copied = tokio::select! {
+        biased;
+        () = abandoned => Err(StorageError::BrokenOff),
+        copied = read => copied,
+    };
     // A container that is no longer paused has been stopped, and may have written during the copy.
     let resumed = resume_recorded(storage).await;
     record_event(storage, &writers, "Resumed", "the copy of its volume has ended");
@@ -104,6 +104,66 @@ pub(super) async fn during<T>(
         )),
         other => other,
     })
+}
+
+/// Pauses all writers or none, and returns those that still run. Between two tries, all run.
+async fn pause_with_retries(
+    storage: &Storage,
+    mut writers: Vec<Container>,
+    abandoned: &mut (impl Future<Output = ()> + Unpin),
+) -> Result<Vec<Container>> {
+    let mut backoff = Backoff::new(PAUSE_RETRY_MIN, PAUSE_RETRY_MAX);
+    let mut tries = 1;
+    loop {
+        let error = match pause_all(storage, &writers).await {
+            Ok(()) => return Ok(writers),
+            Err(StorageError::Engine(error)) => error,
+            Err(other) => return Err(other),
+        };
+        resume_paused(storage).await;
+        if tries == PAUSE_TRIES {
+            return Err(StorageError::NotNow(format!(
+                "the engine has failed {tries} times to pause a pod of the volume for the copy: {error}"
+            )));
+        }
+        tracing::warn!(%error, "cannot pause a pod for a copy of its volume; trying again");
+        tries += 1;
+        tokio::select! {
+            biased;
+            () = &mut *abandoned => return Err(StorageError::BrokenOff),
+            () = tokio::time::sleep(backoff.next_delay()) => {}
+        }
+        writers = still_running(storage, writers).await;
+    }
+}
+
+async fn pause_all(storage: &Storage, writers: &[Container]) -> Result<()> {
+    let engine = engine(storage)?;
+    let record = storage.data_dir.join(RECORD);
+    let ids: Vec<&str> = writers.iter().map(|writer| writer.id.as_str()).collect();
+    fs::write(&record, ids.join("\n")).at("write", &record)?;
+    for id in ids {
+        engine.pause(id).await?;
+    }
+    Ok(())
+}
+
+/// A writer that has ended needs no pause, and the volume's lock keeps its next run from starting. In doubt, it runs.
+async fn still_running(storage: &Storage, writers: Vec<Container>) -> Vec<Container> {
+    let mut running = Vec::new();
+    for writer in writers {
+        match storage.runtime.container(&writer.id).await {
+            Ok(
+                None
+                | Some(Container {
+                    state: RunState::Exited { .. },
+                    ..
+                }),
+            ) => {}
+            Ok(Some(_)) | Err(_) => running.push(writer),
+        }
+    }
+    running
 }
 
 /// Records an event for each pod of these containers.

@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use skep_agent_runtime::blocking::joined;
 use skep_api::{PersistentVolume, StorageDriver, VolumeData};
+use skep_observe_evidence::Part;
 use skep_sys::Backoff;
 use tokio::{task::JoinSet, time::Instant};
 
@@ -17,6 +18,9 @@ const RETRY_PENDING_MAX: Duration = Duration::from_secs(300);
 
 /// How often the engine's volumes are checked: `docker volume prune` removes those without a container.
 const RECHECK_EVERY: Duration = Duration::from_secs(60);
+
+/// The longest silence of the loop. At its start it removes the copies of interrupted backups, which may be large.
+const SILENCE_MAX: Duration = Duration::from_mins(15);
 
 /// The most volumes worked on concurrently.
 const PARALLEL: usize = 16;
@@ -41,11 +45,17 @@ struct Reconciler {
 
 /// Runs for ever.
 pub async fn reconcile(storage: Arc<Storage>) {
+    let witness = storage
+        .csi
+        .health
+        .evidence
+        .witness(Part::Task, "volume management", SILENCE_MAX);
     pause::resume_paused(&storage).await;
     strays::remove_backups(&storage).await;
     let mut reconciler = Reconciler::default();
     let mut assigned = storage.assigned.subscribe();
     loop {
+        witness.works();
         reconciler.start_due(&storage, &assigned.borrow_and_update());
         let due = reconciler
             .attempts
@@ -60,6 +70,7 @@ pub async fn reconcile(storage: Arc<Storage>) {
             },
             _ = assigned.changed() => {}
             () = tokio::time::sleep_until(due.unwrap_or_else(Instant::now)), if due.is_some() => {}
+            () = tokio::time::sleep(RECHECK_EVERY) => {}
         }
     }
 }

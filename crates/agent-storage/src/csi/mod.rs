@@ -4,6 +4,7 @@
 //! pod mounts the kubelet's directory, as that of a driver does, the directory is not touched and no task wakes.
 
 mod directory;
+mod liveness;
 mod publication;
 mod publish;
 mod registry;
@@ -26,6 +27,7 @@ use tokio::sync::{SetOnce, watch};
 
 pub use self::{
     directory::may_be_driver,
+    liveness::watch_plugin,
     registry::ServeDevicePlugin,
     release::{release_pod, unmount_all},
 };
@@ -43,7 +45,7 @@ pub struct Csi {
     is_active: SetOnce<()>,
     /// Changes with everything that a volume can wait for.
     updates: watch::Sender<()>,
-    health: Arc<NodeHealth>,
+    pub(crate) health: Arc<NodeHealth>,
     link: Arc<Link>,
 }
 

@@ -22,7 +22,7 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 
-use super::{Plugin, directory::REGISTRY};
+use super::{Plugin, directory::REGISTRY, watch_plugin};
 use crate::Storage;
 
 const SCAN_EVERY: Duration = Duration::from_secs(1);
@@ -100,7 +100,27 @@ async fn keep(storage: Arc<Storage>, registrar: Socket, device_plugins: ServeDev
     if let Err(error) = registrar.notify(accepted).await {
         tracing::warn!(%error, "cannot confirm the registration of a CSI driver");
     }
-    follow_volume_limit(&storage, &registrar.0).await;
+    tokio::join!(
+        follow_volume_limit(&storage, &registrar.0),
+        watch_driver(&storage, &registrar.0)
+    );
+}
+
+/// Runs for as long as the driver is registered.
+async fn watch_driver(storage: &Storage, registrar: &Path) {
+    let driver = {
+        let state = storage.csi.state.locked();
+        let plugin = state.plugins.iter().find(|plugin| plugin.registrar == registrar);
+        plugin.map(|plugin| {
+            (
+                format!("CSI driver {}", plugin.driver.name),
+                plugin.socket.clone(),
+            )
+        })
+    };
+    if let Some((name, socket)) = driver {
+        watch_plugin(&storage.csi.health.evidence, name, &socket).await;
+    }
 }
 
 /// Asks the driver for the node's limit of volumes as often as its CSIDriver says. Runs for ever.

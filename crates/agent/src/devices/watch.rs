@@ -10,12 +10,15 @@ use std::{
 
 use skep_agent_node::{Events, NodeHealth, config::AgentConfig};
 use skep_agent_runtime::EngineInfo;
+use skep_observe_evidence::Part;
 use tokio::{sync::watch, time::MissedTickBehavior};
 
 use super::{Devices, Plugins, cpus, discovery};
 use crate::engine::EngineState;
 
 const EVERY: Duration = Duration::from_secs(10);
+
+const SILENCE_MAX: Duration = Duration::from_secs(180);
 
 /// GPUs are checked less often than files: in one of this many rounds.
 const GPUS_EVERY: u32 = 30;
@@ -38,7 +41,12 @@ pub(crate) async fn watch(watch: Arc<DeviceWatch>, mut engine: watch::Receiver<E
     for path in watch.devices.missing() {
         report_missing(&watch.events, &path);
     }
+    let witness = watch
+        .health
+        .evidence
+        .witness(Part::Task, "device detection", SILENCE_MAX);
     loop {
+        witness.works();
         let engine_changed = tokio::select! {
             _ = tick.tick() => false,
             changed = engine.changed() => match changed {

@@ -222,7 +222,7 @@ impl Parts {
     pub(super) fn usage(&self) -> Arc<usage::Handles> {
         handles!(self => usage::Handles {
             config, machine, outbox, link, roster, objects, runtime, inventory, volumes, storage, devices,
-            network
+            network, health
         })
     }
 

@@ -112,7 +112,7 @@ pub(super) async fn start(
     );
     parts.spawn_storage(tasks);
     parts.spawn_devices(tasks);
-    let handles = handles!(parts => gc::Handles { config, runtime, images, exchange, devices });
+    let handles = handles!(parts => gc::Handles { config, health, runtime, images, exchange, devices });
     spawn(
         tasks,
         "image collector",
@@ -167,6 +167,7 @@ impl Parts {
 
     fn spawn_storage(&self, tasks: &mut Tasks) {
         spawn(tasks, "storage", storage::reconcile(self.storage.clone()));
+        spawn(tasks, "disks", storage::watch_disks(self.storage.clone()));
         let plugins = self.plugins.clone();
         let serve: storage::csi::ServeDevicePlugin =
             Arc::new(move |registrar, info| Box::pin(plugins.clone().serve_discovered(registrar, info)));

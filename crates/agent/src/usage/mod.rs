@@ -12,10 +12,12 @@ mod meter;
 use std::{sync::Arc, time::Duration};
 
 use skep_agent_node::{
-    Inventory, Link, Machine, Objects, Outbox, Roster, clock, config::AgentConfig, volumes::Volumes,
+    Inventory, Link, Machine, NodeHealth, Objects, Outbox, Roster, clock, config::AgentConfig,
+    volumes::Volumes,
 };
 use skep_agent_runtime::Runtime;
 use skep_agent_storage::Storage;
+use skep_observe_evidence::Part;
 use skep_observe_metrics::Received;
 use tokio::{
     net::TcpListener,
@@ -30,9 +32,13 @@ use crate::{devices::Devices, network::Network};
 /// The second reading follows the first this soon, so that a node has rates right after its start.
 const FIRST_WINDOW: Duration = Duration::from_secs(1);
 
+/// A reading that takes longer hangs.
+const READING_MAX: Duration = Duration::from_secs(120);
+
 /// The handles used by usage measurement.
 pub(crate) struct Handles {
     pub(crate) config: Arc<AgentConfig>,
+    pub(crate) health: Arc<NodeHealth>,
     pub(crate) machine: Arc<Machine>,
     pub(crate) outbox: Arc<Outbox>,
     pub(crate) link: Arc<Link>,
@@ -59,8 +65,14 @@ pub(crate) async fn measure(handles: Arc<Handles>, listener: Option<TcpListener>
         let mut ticks =
             tokio::time::interval_at(Instant::now() + FIRST_WINDOW, handles.config.metrics_interval);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let within = handles.config.metrics_interval + READING_MAX;
+        let witness = handles
+            .health
+            .evidence
+            .witness(Part::Task, "usage measurement", within);
         loop {
             meter.read().await;
+            witness.works();
             let report = meter.report(&disk.borrow(), &gpus.borrow());
             handles.outbox.usage(report.clone());
             latest.send_replace(Some(Received {

@@ -10,6 +10,7 @@ use std::{
 
 use prost::Message;
 use skep_agent_node::config::{GPU, check_resource_name};
+use skep_agent_storage::csi::watch_plugin;
 use skep_sys::Locked;
 use skep_volume_csi::{
     Socket,
@@ -211,8 +212,18 @@ async fn options(socket: &Socket) -> Result<Options, String> {
 impl Registered {
     /// Runs until the plug-in ends or is replaced.
     async fn follow(&self) {
-        let Some(result) = self.connection.replaced.run_until_cancelled(self.watch()).await else {
-            return;
+        let Connection {
+            resource,
+            socket,
+            replaced,
+            ..
+        } = &*self.connection;
+        let name = format!("device plug-in {resource}");
+        let result = tokio::select! {
+            biased;
+            () = replaced.cancelled() => return,
+            result = self.watch() => result,
+            () = watch_plugin(&self.plugins.health.evidence, name, socket) => return,
         };
         let why = match &result {
             Ok(()) => "it has ended ListAndWatch",

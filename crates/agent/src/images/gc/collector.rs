@@ -8,6 +8,7 @@ use std::{
 
 use skep_agent_node::{clock, gauges::disk};
 use skep_agent_runtime::{RuntimeError, blocking::blocking};
+use skep_observe_evidence::Part;
 use tokio::{
     sync::{mpsc, oneshot, watch},
     time::MissedTickBehavior,
@@ -22,6 +23,9 @@ use super::{
 use crate::{engine::EngineState, images::pins};
 
 const EVERY: Duration = Duration::from_secs(300);
+
+/// Removing many images from a slow disk takes long.
+const SILENCE_MAX: Duration = Duration::from_mins(30);
 
 /// A request to remove all unused images that were pulled here; answered with the number of freed bytes.
 pub(crate) type Reclaim = oneshot::Sender<u64>;
@@ -43,6 +47,10 @@ pub(crate) async fn collect(
     mut reclaims: mpsc::Receiver<Reclaim>,
 ) {
     handles.devices.settled().await;
+    let witness = handles
+        .health
+        .evidence
+        .witness(Part::Task, "image collection", SILENCE_MAX);
     let mut collector = Collector {
         handles,
         uses: Uses::default(),
@@ -53,6 +61,7 @@ pub(crate) async fn collect(
     let mut tick = tokio::time::interval(EVERY);
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
+        witness.works();
         let requested = tokio::select! {
             _ = tick.tick() => None,
             Some(requested) = reclaims.recv() => Some(requested),
