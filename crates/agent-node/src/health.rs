@@ -14,10 +14,21 @@ use skep_observe_evidence::Ledger;
 use skep_sys::Locked;
 use tokio::sync::Notify;
 
-use crate::config::Pressure;
+use crate::config::{Pressure, Signal};
 
-/// Current pressures with their descriptions.
-pub type Pressures = BTreeMap<Pressure, String>;
+/// The current pressures.
+pub type Pressures = BTreeMap<Pressure, Scarcity>;
+
+/// The cause of a pressure.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Scarcity {
+    /// The most urgent signal that is below its threshold.
+    pub signal: Signal,
+    /// Its amounts, in words.
+    pub description: String,
+    /// True if the shortage is not the pods' doing, and leaves enough for new ones.
+    pub is_foreign: bool,
+}
 
 /// The inputs of the node's conditions.
 #[derive(Default)]

@@ -30,7 +30,7 @@ pub mod volumes;
 pub use address::Uplink;
 pub use events::{Events, PodEvent};
 pub use facts::MachineFacts;
-pub use health::{NodeHealth, Pressures};
+pub use health::{NodeHealth, Pressures, Scarcity};
 pub use identity::NodeIdentity;
 pub use inventory::Inventory;
 pub use ipam::Ipam;

@@ -74,6 +74,11 @@ impl Signal {
         }
     }
 
+    /// True for the signals that count a disk's inodes.
+    pub const fn is_inodes(self) -> bool {
+        matches!(self, Self::NodefsInodesFree | Self::ImagefsInodesFree)
+    }
+
     /// Formats an amount for people.
     pub fn shown(self, amount: u64) -> String {
         let amount = i64::try_from(amount).unwrap_or(i64::MAX);

@@ -167,6 +167,24 @@ impl Volumes {
         Ok(bytes)
     }
 
+    /// As [`Self::usage`], in inodes.
+    pub fn inodes(&self, pod: &Pod) -> Result<u64, VolumeError> {
+        let mut inodes = 0;
+        for volume in pod
+            .spec
+            .volumes
+            .iter()
+            .filter(|volume| empty_dir::is_on_disk(volume))
+        {
+            let path = self.pod_paths.volume(pod, volume)?;
+            match walk::inodes(&path).map_err(|error| VolumeError::io("measure", &path, &error))? {
+                Some(count) => inodes += count,
+                None => return Ok(HIDDEN_BYTES),
+            }
+        }
+        Ok(inodes)
+    }
+
     /// Deletes all volumes of a pod, but not the content of host paths and persistent volumes. Idempotent.
     pub fn tear_down(&self, pod_uid: &str) -> Result<(), VolumeError> {
         log_links::unlink_all(&self.pod_paths.logs(pod_uid)?)?;

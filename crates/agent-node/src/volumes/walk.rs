@@ -55,10 +55,26 @@ impl Directory {
 
 /// Bytes on disk below a directory. Files that disappear meanwhile do not count.
 pub fn usage(dir: &Path) -> io::Result<Usage> {
+    let bytes = sum(dir, |meta| {
+        if meta.is_dir() {
+            0
+        } else {
+            meta.blocks() * BLOCK_BYTES
+        }
+    })?;
+    Ok(bytes.map_or(Usage::Hidden, Usage::Bytes))
+}
+
+/// The number of files and directories below a directory; `None` in the case of [`Usage::Hidden`]. Each hard link counts.
+pub fn inodes(dir: &Path) -> io::Result<Option<u64>> {
+    sum(dir, |_| 1)
+}
+
+fn sum(dir: &Path, weight: impl Fn(&fs::Metadata) -> u64) -> io::Result<Option<u64>> {
     let Some(root) = there(File::open(dir))? else {
-        return Ok(Usage::Bytes(0));
+        return Ok(Some(0));
     };
-    let mut bytes = 0;
+    let mut total = 0;
     let mut waiting: Vec<Option<Rc<Directory>>> = vec![None];
     while let Some(directory) = waiting.pop() {
         let opened = match &directory {
@@ -67,7 +83,7 @@ pub fn usage(dir: &Path) -> io::Result<Usage> {
         };
         let opened = match opened {
             Ok(opened) => opened,
-            Err(Errno::ENAMETOOLONG) => return Ok(Usage::Hidden),
+            Err(Errno::ENAMETOOLONG) => return Ok(None),
             // Gone, replaced by something else, or on another file system.
             Err(Errno::ENOENT | Errno::ENOTDIR | Errno::ELOOP | Errno::EXDEV) => continue,
             Err(error) => return Err(error.into()),
@@ -77,12 +93,12 @@ pub fn usage(dir: &Path) -> io::Result<Usage> {
             let Some(meta) = there(entry.metadata())? else {
                 continue;
             };
+            total += weight(&meta);
             if !meta.is_dir() {
-                bytes += meta.blocks() * BLOCK_BYTES;
                 continue;
             }
             if waiting.len() >= WAITING_MAX {
-                return Ok(Usage::Hidden);
+                return Ok(None);
             }
             waiting.push(Some(Rc::new(Directory {
                 parent: directory.clone(),
@@ -90,7 +106,7 @@ pub fn usage(dir: &Path) -> io::Result<Usage> {
             })));
         }
     }
-    Ok(Usage::Bytes(bytes))
+    Ok(Some(total))
 }
 
 /// Removes a directory with its content. Nested directories are moved up first, so that nothing is ever deep.

@@ -8,6 +8,7 @@ use skep_agent_node::{
     volumes::Volumes,
 };
 use skep_agent_runtime::{EngineInfo, Runtime, RuntimeError, blocking::blocking};
+use skep_observe_evidence::Part;
 use tokio::{
     sync::{mpsc, watch},
     time::{Instant, MissedTickBehavior},
@@ -52,6 +53,9 @@ pub(crate) struct Eviction {
 /// How long to wait for an evicted pod to terminate before another is evicted.
 const TERMINATION_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// A round may remove images, and walk over the files of all pods. One that takes longer hangs.
+const ROUND_MAX: Duration = Duration::from_mins(15);
+
 /// The eviction loop.
 pub(crate) struct Evictor {
     handles: Arc<Handles>,
@@ -89,14 +93,23 @@ impl Evictor {
     pub(crate) async fn run(mut self, reclaim: mpsc::Sender<gc::Reclaim>, evictions: mpsc::Sender<Eviction>) {
         let mut tick = tokio::time::interval(self.handles.config.eviction.every);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let within = self.handles.config.eviction.every + ROUND_MAX;
+        let witness = self
+            .handles
+            .health
+            .evidence
+            .witness(Part::Task, "eviction", within);
         loop {
+            witness.works();
             tick.tick().await;
             let short = self.observe();
             if !self.handles.devices.is_settled() {
                 continue;
             }
             let Some(short) = short else {
-                self.acted_on = None;
+                let pressures = self.handles.health.pressures();
+                self.acted_on
+                    .take_if(|signal| !pressures.contains_key(&signal.pressure()));
                 continue;
             };
             match self.act(short, &reclaim).await {
@@ -134,9 +147,9 @@ impl Evictor {
                 None => return Ok(None),
             }
         }
-        let running = usage::running(&self.handles.identity, &*self.handles.runtime).await?;
+        let held = usage::containers(&self.handles.identity, &*self.handles.runtime, short.signal).await?;
         if let Some((uid, since)) = self.going.clone() {
-            if since.elapsed() < TERMINATION_TIMEOUT && self.is_there(&uid, &running).await {
+            if since.elapsed() < TERMINATION_TIMEOUT && self.is_there(&uid, &held).await {
                 return Ok(None);
             }
             // The released resources may not be visible yet: the next measurement shows them.
@@ -154,8 +167,9 @@ impl Evictor {
         let on_disk = on_disk(&short);
         let mut uses = Vec::new();
         for pod in self.handles.roster.all() {
-            if let Some(containers) = running.get(&pod.metadata.uid)
+            if let Some(containers) = held.get(&pod.metadata.uid)
                 && !pod.metadata.is_deleting()
+                && !pod.is_terminal()
             {
                 uses.push(
                     usage::of_pod(
@@ -169,7 +183,8 @@ impl Evictor {
                 );
             }
         }
-        let Some(victim) = rank::victim(&uses, short.signal) else {
+        let Some(victim) = rank::victim(&uses, &short) else {
+            self.spare(&short);
             return Ok(None);
         };
         let message = rank::message(victim, &short);
@@ -185,12 +200,22 @@ impl Evictor {
         }))
     }
 
-    /// True if a pod still has processes or volume files.
-    async fn is_there(&self, uid: &str, running: &usage::Running) -> bool {
+    /// True if a pod still has containers or volume files.
+    async fn is_there(&self, uid: &str, held: &usage::Containers) -> bool {
         let volumes = self.handles.volumes.clone();
         let known = blocking(move || volumes.known()).await;
         let known = known.unwrap_or_default();
-        running.contains_key(uid) || known.iter().any(|known| known == uid)
+        held.contains_key(uid) || known.iter().any(|known| known == uid)
+    }
+
+    fn spare(&mut self, short: &Shortage) {
+        if self.thresholds.gains.spare(short) {
+            let message = format!(
+                "No pod is evicted, as that would not free enough. Persistent volumes or other files fill the disk: {short}"
+            );
+            tracing::warn!("{message}");
+            self.handles.events.node(true, "EvictionWouldNotHelp", message);
+        }
     }
 
     fn emit_event(&mut self, short: &Shortage) {

@@ -1,6 +1,6 @@
 //! Measures available memory, disk space and process ids.
 
-use std::{collections::BTreeMap, path::Path};
+use std::{collections::BTreeMap, os::unix::fs::MetadataExt, path::Path};
 
 use skep_agent_node::{
     config::Signal,
@@ -13,6 +13,8 @@ pub(super) struct Level {
     pub(super) available: u64,
     /// The total amount; 0 if unknown.
     pub(super) capacity: u64,
+    /// The signal of `nodefs` that measures the same, if the engine is on that disk.
+    pub(super) same_as: Option<Signal>,
 }
 
 pub(super) type Levels = BTreeMap<Signal, Level>;
@@ -28,6 +30,7 @@ pub(super) fn measure(nodefs: &Path, imagefs: Option<&Path>) -> Levels {
             Level {
                 available: memory.available_bytes,
                 capacity: memory.total_bytes,
+                same_as: None,
             },
         ),
         (
@@ -35,6 +38,7 @@ pub(super) fn measure(nodefs: &Path, imagefs: Option<&Path>) -> Levels {
             Level {
                 available: pids.max.saturating_sub(pids.used),
                 capacity: pids.max,
+                same_as: None,
             },
         ),
     ]);
@@ -49,17 +53,39 @@ pub(super) fn measure(nodefs: &Path, imagefs: Option<&Path>) -> Levels {
             levels.insert(inodes, of_inodes);
         }
     }
+    if is_one_disk(nodefs, imagefs) {
+        let twins = [
+            (Signal::ImagefsAvailable, Signal::NodefsAvailable),
+            (Signal::ImagefsInodesFree, Signal::NodefsInodesFree),
+        ];
+        for (signal, twin) in twins {
+            levels
+                .entry(signal)
+                .and_modify(|level| level.same_as = Some(twin));
+        }
+    }
     levels
+}
+
+/// True also while the engine's disk is unknown.
+pub(super) fn is_one_disk(nodefs: &Path, imagefs: Option<&Path>) -> bool {
+    let device = |path: &Path| {
+        path.ancestors()
+            .find_map(|path| Some(path.metadata().ok()?.dev()))
+    };
+    imagefs.is_none_or(|imagefs| device(imagefs) == device(nodefs))
 }
 
 fn levels_of(disk: &Disk) -> [Level; 2] {
     let bytes = Level {
         available: disk.available_bytes,
         capacity: disk.total_bytes,
+        same_as: None,
     };
     let inodes = Level {
         available: disk.inodes_free,
         capacity: disk.inodes,
+        same_as: None,
     };
     [bytes, inodes]
 }
@@ -83,6 +109,10 @@ mod tests {
                 "{signal}"
             );
         }
+        assert_eq!(
+            levels[&Signal::ImagefsAvailable].same_as,
+            Some(Signal::NodefsAvailable)
+        );
         assert!(!measure(Path::new("/"), None).contains_key(&Signal::ImagefsAvailable));
     }
 }

@@ -19,6 +19,7 @@ pub(super) struct PodUse {
     pub(super) containers: Vec<ContainerUse>,
     /// Bytes in volumes that are deleted with the pod.
     pub(super) volume_bytes: u64,
+    pub(super) volume_inodes: u64,
 }
 
 /// A container's usage and requests.
@@ -30,31 +31,51 @@ pub(super) struct ContainerUse {
     /// Its writable layer and its log.
     pub(super) disk_bytes: u64,
     pub(super) disk_request: u64,
+    /// In its writable layer.
+    pub(super) inodes: u64,
     pub(super) pids: u64,
 }
 
 impl PodUse {
     /// Usage and request of the resource of this signal.
     fn of(&self, signal: Signal) -> (u64, u64) {
-        let sum = |part: fn(&ContainerUse) -> u64| self.containers.iter().map(part).sum::<u64>();
+        let sum =
+            |part: fn(&ContainerUse) -> u64| self.containers.iter().map(part).fold(0, u64::saturating_add);
         match signal {
             Signal::MemoryAvailable => (
                 sum(|c| c.memory_bytes),
                 sum(|c| c.memory_request).max(self.memory_request),
             ),
             Signal::PidAvailable => (sum(|c| c.pids), 0),
+            _ if signal.is_inodes() => (sum(|c| c.inodes).saturating_add(self.volume_inodes), 0),
             _ => (sum(|c| c.disk_bytes) + self.volume_bytes, sum(|c| c.disk_request)),
         }
     }
 }
 
-/// The pod to evict: pods whose usage exceeds their requests come first, then those of the lowest priority, then those that
-/// exceed their requests most. `None` if no pod may be evicted, or none would free anything.
-pub(super) fn victim(pods: &[PodUse], signal: Signal) -> Option<&PodUse> {
-    let may_go = |pod: &&PodUse| pod.priority < CRITICAL && pod.of(signal).0 > 0;
+/// The pod to evict; `None` if no eviction would help.
+///
+/// On a disk, it is known beforehand what an eviction frees. Pods that hold little stay, and the others go only if that ends the
+/// shortage. On a disk that is nearly full, a tenth of what is missing is worth it too.
+pub(super) fn victim<'a>(pods: &'a [PodUse], short: &Shortage) -> Option<&'a PodUse> {
+    let signal = short.signal;
+    if !short.is_of_disk() {
+        return first(pods, signal, 1);
+    }
+    let gains = candidates(pods, signal, short.gain_min()).map(|pod| pod.of(signal).0);
+    let needed = short.missing() / if short.is_critical() { 10 } else { 1 };
+    first(pods, signal, short.gain_min()).filter(|_| gains.fold(0, u64::saturating_add) >= needed)
+}
+
+fn candidates(pods: &[PodUse], signal: Signal, used_min: u64) -> impl Iterator<Item = &PodUse> {
     pods.iter()
-        .filter(may_go)
-        .min_by(|a, b| order(a, signal).cmp(&order(b, signal)))
+        .filter(move |pod| pod.priority < CRITICAL && pod.of(signal).0 >= used_min)
+}
+
+/// Pods whose usage exceeds their requests come first, then those of the lowest priority, then those that
+/// exceed their requests most.
+fn first(pods: &[PodUse], signal: Signal, used_min: u64) -> Option<&PodUse> {
+    candidates(pods, signal, used_min).min_by(|a, b| order(a, signal).cmp(&order(b, signal)))
 }
 
 /// The sort key; the smallest is evicted first. Process ids cannot be requested, so no pod exceeds its request.
@@ -78,28 +99,27 @@ pub(super) fn message(pod: &PodUse, short: &Shortage) -> String {
         let (used, requested) = match signal {
             Signal::MemoryAvailable => (container.memory_bytes, container.memory_request),
             Signal::PidAvailable => (container.pids, 0),
+            _ if signal.is_inodes() => (container.inodes, 0),
             _ => (container.disk_bytes, container.disk_request),
         };
         if used > requested {
-            // Inodes are counted for the whole node; a container's usage is in bytes.
-            let shown = |amount| match signal {
-                Signal::PidAvailable => signal.shown(amount),
-                _ => Signal::MemoryAvailable.shown(amount),
-            };
             text += &format!(
                 "Container {} was using {}, request is {}, has larger consumption of {}. ",
                 container.name,
-                shown(used),
-                shown(requested),
+                signal.shown(used),
+                signal.shown(requested),
                 signal.resource()
             );
         }
     }
-    if signal.pressure() == skep_agent_node::config::Pressure::Disk && pod.volume_bytes > 0 {
-        text += &format!(
-            "Its volumes held {}. ",
-            Signal::NodefsAvailable.shown(pod.volume_bytes)
-        );
+    let in_volumes = if signal.is_inodes() {
+        pod.volume_inodes
+    } else {
+        pod.volume_bytes
+    };
+    if short.is_of_disk() && in_volumes > 0 {
+        let unit = if signal.is_inodes() { " inodes" } else { "" };
+        text += &format!("Its volumes held {}{unit}. ", signal.shown(in_volumes));
     }
     text
 }
@@ -126,6 +146,7 @@ mod tests {
                 memory_request: requested_mib * MIB,
                 disk_bytes: used_mib * MIB,
                 disk_request: requested_mib * MIB,
+                inodes: used_mib,
                 pids: used_mib,
             }],
             ..PodUse::default()
@@ -134,7 +155,7 @@ mod tests {
 
     fn order_of(mut pods: Vec<PodUse>, signal: Signal) -> String {
         let mut names = Vec::new();
-        while let Some(next) = victim(&pods, signal).map(|pod| pod.uid.clone()) {
+        while let Some(next) = first(&pods, signal, 1).map(|pod| pod.uid.clone()) {
             pods.retain(|pod| pod.uid != next);
             names.push(next);
         }
@@ -165,6 +186,52 @@ mod tests {
             pod("few", 0, 3, 0),
         ];
         assert_eq!(order_of(pods, Signal::PidAvailable), "some few many");
+    }
+
+    fn short(signal: Signal, threshold: u64, available: u64) -> Shortage {
+        Shortage {
+            signal,
+            threshold,
+            available,
+            grace: Duration::ZERO,
+        }
+    }
+
+    #[test]
+    fn a_pod_is_evicted_for_a_disk_only_if_that_helps() {
+        for (available_mib, used_mib, expected, why) in [
+            (4500, [1, 1], None, "a foreign file"),
+            (
+                6399,
+                [1, 50],
+                None,
+                "a foreign file that has just crossed the threshold",
+            ),
+            (0, [1, 50], None, "a foreign file that fills the disk"),
+            (4500, [1, 900], None, "the shortage would last"),
+            (4500, [1, 1900], Some("high"), "a small pod of low priority stays"),
+            (4500, [1000, 1000], Some("low"), "both together end the shortage"),
+            (500, [1, 900], Some("high"), "the disk is about to be full"),
+        ] {
+            let pods = [pod("low", 0, used_mib[0], 0), pod("high", 9, used_mib[1], 0)];
+            let short = short(Signal::NodefsAvailable, 6400 * MIB, available_mib * MIB);
+            assert_eq!(
+                victim(&pods, &short).map(|pod| pod.key.as_str()),
+                expected,
+                "{why}"
+            );
+        }
+    }
+
+    #[test]
+    fn when_inodes_run_out_the_pod_that_holds_them_goes() {
+        let mut spool = pod("spool", 9, 0, 0);
+        spool.volume_inodes = 11_500;
+        let pods = [pod("till", 0, 20, 0), spool];
+        let short = short(Signal::NodefsInodesFree, 600, 90);
+        expect!["The node was low on resource: inodes. Threshold quantity: 600, available: 90. Its volumes held 11500 inodes. "]
+            .assert_eq(&message(victim(&pods, &short).unwrap(), &short));
+        assert_eq!(victim(&pods[..1], &short), None);
     }
 
     #[test]
@@ -214,8 +281,8 @@ mod tests {
             let mut turned = pods.clone();
             turned.rotate_left(rotation % pods.len());
             for signal in Signal::ALL {
-                let chosen = victim(&pods, signal);
-                prop_assert_eq!(chosen, victim(&turned, signal));
+                let chosen = first(&pods, signal, 1);
+                prop_assert_eq!(chosen, first(&turned, signal, 1));
                 let Some(chosen) = chosen else {
                     prop_assert!(pods.iter().all(|pod| pod.of(signal).0 == 0));
                     continue;

@@ -1,8 +1,11 @@
 //! Evaluates eviction thresholds over time. Pure.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{cmp::Reverse, collections::BTreeMap, time::Duration};
 
-use skep_agent_node::config::{Amount, EvictionConfig, Pressure, Signal};
+use skep_agent_node::{
+    Pressures, Scarcity,
+    config::{Amount, EvictionConfig, Pressure, Signal},
+};
 use skep_api::Time;
 
 use super::{gains::Gains, levels::Levels, shortage::Shortage};
@@ -13,7 +16,7 @@ pub(super) struct Thresholds {
     /// Soft thresholds that are crossed without interruption, and since when.
     soft_since: BTreeMap<Signal, Time>,
     /// The last time of each pressure, with its description.
-    short_at: BTreeMap<Pressure, (Time, String)>,
+    short_at: BTreeMap<Pressure, (Time, Scarcity)>,
     pub(super) gains: Gains,
 }
 
@@ -21,7 +24,7 @@ pub(super) struct Thresholds {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Evaluation {
     /// Current and recent pressures with their descriptions.
-    pub(super) pressures: BTreeMap<Pressure, String>,
+    pub(super) pressures: Pressures,
     /// The most urgent threshold for which a pod has to be evicted now.
     pub(super) act: Option<Shortage>,
 }
@@ -32,47 +35,32 @@ const IMMEDIATE_GRACE: Duration = Duration::from_secs(1);
 impl Thresholds {
     /// Evaluates a measurement.
     pub(super) fn observe(&mut self, config: &EvictionConfig, levels: &Levels, now: Time) -> Evaluation {
-        let hard = crossed(
-            levels,
-            config.hard.iter().map(|(signal, amount)| (*signal, *amount)),
+        let hard = config.hard.iter();
+        let hard = Vec::from_iter(hard.filter_map(|(signal, amount)| crossed(levels, *signal, *amount)));
+        let soft = config.soft.iter();
+        let soft = BTreeMap::from_iter(
+            soft.filter_map(|(signal, soft)| Some((*signal, crossed(levels, *signal, soft.amount)?))),
         );
-        let soft = crossed(
-            levels,
-            config.soft.iter().map(|(signal, soft)| (*signal, soft.amount)),
-        );
-        self.soft_since
-            .retain(|signal, _| soft.iter().any(|short| short.signal == *signal));
-        for short in &soft {
-            self.soft_since.entry(short.signal).or_insert(now);
+        self.soft_since.retain(|signal, _| soft.contains_key(signal));
+        let mut due = hard.clone();
+        for (signal, short) in &soft {
+            let since = *self.soft_since.entry(*signal).or_insert(now);
+            if now.since(since) >= config.soft[signal].grace {
+                due.push(Shortage {
+                    grace: config.pod_grace_max,
+                    ..short.clone()
+                });
+            }
         }
-        for short in hard.iter().chain(&soft) {
-            // The description stays that of the first measurement: otherwise the node's status would be written each time.
-            let words = || (now, short.to_string());
-            self.short_at
-                .entry(short.signal.pressure())
-                .or_insert_with(words)
-                .0 = now;
-        }
+        let all = Vec::from_iter(hard.iter().chain(soft.values()));
+        self.gains.observe(&all);
+        self.record(&all, now);
         self.short_at
             .retain(|_, (at, _)| *at == now || now.since(*at) < config.transition);
-        self.gains.observe(&hard.iter().chain(&soft).collect::<Vec<_>>());
-        let due = soft.into_iter().filter(|short| {
-            let grace = config.soft.get(&short.signal).map(|soft| soft.grace);
-            let since = self.soft_since.get(&short.signal);
-            since
-                .zip(grace)
-                .is_some_and(|(since, grace)| now.since(*since) >= grace)
-        });
-        let due = due.map(|short| Shortage {
-            grace: config.pod_grace_max,
-            ..short
-        });
-        // Of two thresholds for a signal, the hard one takes precedence.
-        let act = hard
-            .into_iter()
-            .chain(due)
-            .filter(|short| self.gains.allow(short))
-            .min_by_key(|short| short.signal);
+        // Of two thresholds for a signal, the hard one takes precedence, and then the higher one.
+        due.sort_by_key(|short| (short.signal, short.grace, Reverse(short.threshold)));
+        due.dedup_by_key(|short| short.signal);
+        let act = due.into_iter().find(|short| self.gains.allow(short));
         Evaluation {
             pressures: self
                 .short_at
@@ -82,21 +70,36 @@ impl Thresholds {
             act,
         }
     }
+
+    /// A description stays that of its signal's first measurement: otherwise the node's status would be written each time.
+    fn record(&mut self, all: &[&Shortage], now: Time) {
+        for pressure in [Pressure::Memory, Pressure::Disk, Pressure::Pid] {
+            let own = || all.iter().filter(|short| short.signal.pressure() == pressure);
+            let Some(urgent) = own().min_by_key(|short| short.signal) else {
+                continue;
+            };
+            let known = self.short_at.remove(&pressure).map(|(_, known)| known);
+            let known = known.filter(|known| known.signal == urgent.signal);
+            let scarcity = Scarcity {
+                signal: urgent.signal,
+                description: known.map_or_else(|| urgent.to_string(), |known| known.description),
+                is_foreign: own().all(|short| self.gains.is_foreign(short) && !short.is_critical()),
+            };
+            self.short_at.insert(pressure, (now, scarcity));
+        }
+    }
 }
 
-/// A signal that cannot be measured is not crossed.
-fn crossed(levels: &Levels, thresholds: impl Iterator<Item = (Signal, Amount)>) -> Vec<Shortage> {
-    let short = thresholds.filter_map(|(signal, amount)| {
-        let level = levels.get(&signal).filter(|level| level.capacity > 0)?;
-        let threshold = amount.of(level.capacity);
-        (level.available < threshold).then_some(Shortage {
-            signal,
-            threshold,
-            available: level.available,
-            grace: IMMEDIATE_GRACE,
-        })
-    });
-    short.collect()
+/// A signal that cannot be measured is not crossed. Two signals of one disk are one shortage, under one name.
+fn crossed(levels: &Levels, signal: Signal, amount: Amount) -> Option<Shortage> {
+    let level = levels.get(&signal).filter(|level| level.capacity > 0)?;
+    let threshold = amount.of(level.capacity);
+    (level.available < threshold).then_some(Shortage {
+        signal: level.same_as.unwrap_or(signal),
+        threshold,
+        available: level.available,
+        grace: IMMEDIATE_GRACE,
+    })
 }
 
 #[cfg(test)]
@@ -110,6 +113,7 @@ mod tests {
         let level = |available| Level {
             available,
             capacity: 1000,
+            same_as: None,
         };
         [
             (Signal::MemoryAvailable, level(memory)),
@@ -154,7 +158,7 @@ mod tests {
         );
         assert_eq!(evaluation.pressures.len(), 2);
         assert_eq!(
-            evaluation.pressures[&Pressure::Memory],
+            evaluation.pressures[&Pressure::Memory].description,
             "memory.available fell to 0, below 0"
         );
     }
@@ -194,6 +198,29 @@ mod tests {
         assert_eq!(is_pressed(900, 10), (true, false));
         assert_eq!(is_pressed(900, 299), (true, false));
         assert_eq!(is_pressed(900, 300), (false, false));
+    }
+
+    #[test]
+    fn two_signals_of_one_disk_are_one_shortage_which_is_foreign_until_it_is_critical() {
+        let mut thresholds = Thresholds::default();
+        let config = EvictionConfig::default();
+        let disk = |available| {
+            let level = |same_as| Level {
+                available,
+                capacity: 1000,
+                same_as,
+            };
+            Levels::from([
+                (Signal::NodefsAvailable, level(None)),
+                (Signal::ImagefsAvailable, level(Some(Signal::NodefsAvailable))),
+            ])
+        };
+        let short = thresholds.observe(&config, &disk(70), at(0)).act.unwrap();
+        thresholds.gains.spare(&short);
+        let spared = thresholds.observe(&config, &disk(70), at(10));
+        assert_eq!(spared.act, None);
+        assert!(spared.pressures[&Pressure::Disk].is_foreign);
+        assert!(!thresholds.observe(&config, &disk(19), at(20)).pressures[&Pressure::Disk].is_foreign);
     }
 
     #[test]

@@ -2,13 +2,16 @@
 
 use std::time::Duration;
 
-use skep_agent_node::{Bridge, Pressures, config::Pressure};
+use skep_agent_node::{Bridge, Pressures, Scarcity, config::Pressure};
 use skep_api::{ConditionStatus, NodeCondition, NodeConditionType, Time, node_limits::Limit};
 
 use crate::engine::EngineState;
 
 /// A shorter outage of the engine is not reported.
 pub(super) const ENGINE_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The reason of `DiskPressure` if no eviction would help, and the disk has room for new pods.
+const DISK_FILLED_BY_OTHERS: &str = "DiskFilledByOthers";
 
 /// The conditions in Kubernetes' order; the caller sets the transition times.
 pub(super) fn conditions(
@@ -20,7 +23,7 @@ pub(super) fn conditions(
 ) -> Vec<NodeCondition> {
     use NodeConditionType::{DiskPressure, MemoryPressure, PIDPressure, Ready};
     let (ready, reason, message) = readiness(engine, bridge, engine_error, now);
-    let short = |pressure| pressures.get(&pressure).map(String::as_str);
+    let short = |pressure| pressures.get(&pressure);
     let mut all = network(bridge).into_iter().collect::<Vec<_>>();
     all.extend(
         engine
@@ -112,15 +115,19 @@ fn readiness(
     }
 }
 
-fn pressure(r#type: NodeConditionType, short: Option<&str>, what: &str, of: &str) -> NodeCondition {
+fn pressure(r#type: NodeConditionType, short: Option<&Scarcity>, what: &str, of: &str) -> NodeCondition {
     let reason = match (short, what) {
+        (Some(short), "Disk") if short.is_foreign => DISK_FILLED_BY_OTHERS.to_owned(),
         (Some(_), "Disk") => "AgentHasDiskPressure".to_owned(),
         (None, "Disk") => "AgentHasNoDiskPressure".to_owned(),
         (Some(_), what) => format!("AgentHasInsufficient{what}"),
         (None, what) => format!("AgentHasSufficient{what}"),
     };
     let message = match short {
-        Some(why) => format!("agent has insufficient {of}: {why}"),
+        Some(short) if short.signal.is_inodes() => {
+            format!("agent has insufficient inodes: {}", short.description)
+        }
+        Some(short) => format!("agent has insufficient {of}: {}", short.description),
         None => format!("agent has sufficient {of}"),
     };
     condition(r#type, short.is_some(), &reason, message)
@@ -143,6 +150,7 @@ fn condition(r#type: NodeConditionType, holds: bool, reason: &str, message: Stri
 #[cfg(test)]
 mod tests {
     use expect_test::{Expect, expect};
+    use skep_agent_node::config::Signal;
     use skep_agent_runtime::EngineInfo;
 
     use super::*;
@@ -153,6 +161,32 @@ mod tests {
             .iter()
             .map(|c| format!("{:?}={:?} {}\n", c.r#type, c.status, c.reason));
         expected.assert_eq(&lines.collect::<String>());
+    }
+
+    fn scarcity(signal: Signal, is_foreign: bool) -> Scarcity {
+        Scarcity {
+            signal,
+            description: "so".to_owned(),
+            is_foreign,
+        }
+    }
+
+    #[test]
+    fn disk_pressure_names_the_scarce_resource_and_whether_pods_hold_it() {
+        for (signal, is_foreign, reason, resource) in [
+            (Signal::NodefsAvailable, true, DISK_FILLED_BY_OTHERS, "disk space"),
+            (Signal::ImagefsInodesFree, false, "AgentHasDiskPressure", "inodes"),
+        ] {
+            let short = scarcity(signal, is_foreign);
+            let found = pressure(
+                NodeConditionType::DiskPressure,
+                Some(&short),
+                "Disk",
+                "disk space",
+            );
+            assert_eq!(found.reason, reason);
+            assert_eq!(found.message, format!("agent has insufficient {resource}: so"));
+        }
     }
 
     fn up() -> EngineState {
@@ -180,9 +214,13 @@ mod tests {
     #[test]
     fn resource_pressure_is_reported() {
         check(
-            &[Pressure::Memory, Pressure::Disk, Pressure::Pid]
-                .map(|pressure| (pressure, "so".to_owned()))
-                .into(),
+            &[
+                Signal::MemoryAvailable,
+                Signal::NodefsAvailable,
+                Signal::PidAvailable,
+            ]
+            .map(|signal| (signal.pressure(), scarcity(signal, false)))
+            .into(),
             &up(),
             &Bridge::Ready,
             &expect![[r#"

@@ -162,6 +162,21 @@ async fn a_disk_that_is_full_costs_unused_images_that_were_pulled_here_before_po
     })
     .await;
     runtime.set_usage("_web_", using(5));
+    let is_pressed = |node: &Node| {
+        condition(node, NodeConditionType::DiskPressure)
+            .is_some_and(|pressure| pressure.status == ConditionStatus::True)
+    };
+    server
+        .until("a pod that holds next to nothing is spared", |reports| {
+            reports.node.as_ref().is_some_and(is_pressed)
+                && reports
+                    .events
+                    .iter()
+                    .any(|event| event.reason == "EvictionWouldNotHelp")
+        })
+        .await;
+    assert_eq!(runtime.running().len(), 1);
+    runtime.set_usage("_web_", using(1 << 30));
     let web = server.status(&uid("web"), "it is evicted", is_evicted).await;
     assert!(web.message.contains("ephemeral-storage"), "{}", web.message);
     assert_eq!(runtime.image_names(), left, "the others stay");
