@@ -8,7 +8,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-use crate::programs::Programs;
+use crate::{programs::Programs, watchdog};
 
 /// The environment variable with the [`Handover`] as JSON.
 pub(crate) const HANDOVER: &str = "SKEP_HANDOVER";
@@ -35,6 +35,7 @@ impl Handover {
 }
 
 pub(crate) fn relaunch(programs: &Programs) -> io::Error {
+    watchdog::disarm();
     Command::new(&programs.installed)
         .args(env::args_os().skip(1))
         .env_remove(HANDOVER)

@@ -17,6 +17,7 @@ use crate::{
     programs::{Programs, own_digest},
     record::{Record, Trial},
     supervise::{Termination, supervise},
+    watchdog,
 };
 
 /// Returns only if this process is to be the daemon of `data_dir`. Otherwise it becomes another program or supervises one,
@@ -79,6 +80,8 @@ impl Launcher<'_> {
         let lock = File::open(&self.programs.directory)?;
         lock.try_lock()
             .map_err(|_| io::Error::other("another skep uses this data directory"))?;
+        // A `WatchdogSec` that a user has added must not end an older program.
+        watchdog::disarm();
         let installed = own_digest()?;
         self.change(|record| record.adopt(&installed));
         // Starts that cannot be counted could go on for ever.

@@ -17,6 +17,7 @@ mod programs;
 mod record;
 mod supervise;
 mod trial;
+mod watchdog;
 
 pub use daemon::Daemon;
 pub use follow::follow;
@@ -25,3 +26,4 @@ pub use launch::launch;
 pub use machine::{MANUAL_INSTALL, Machine, Role, SERVER_NAME_ANNOTATION};
 pub use plan::{Cluster, order, plan, rollback_obstacle};
 pub use trial::{Feature, Finding, Prober, accompany};
+pub use watchdog::{sd_notify, start_watchdog};

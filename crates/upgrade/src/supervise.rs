@@ -12,6 +12,8 @@ use nix::{
 };
 use tokio::signal::unix::{SignalKind, signal};
 
+use crate::watchdog;
+
 /// Exit codes are those of a shell: 128 + N after signal N.
 pub(crate) enum Termination {
     /// The child ended by itself.
@@ -73,7 +75,8 @@ fn spawn(mut command: Command) -> io::Result<Pid> {
     };
     // SAFETY: the closure makes two system calls, and neither allocates nor locks.
     unsafe { command.pre_exec(die_with_parent) };
-    // systemd takes notifications from the main process only.
+    // The service's state is the supervisor's to report. The child only feeds the watchdog.
+    command.envs(watchdog::own_socket().map(|socket| (watchdog::SUPERVISED_SOCKET, socket)));
     let child = command.env_remove("NOTIFY_SOCKET").spawn()?;
     Ok(Pid::from_raw(child.id().cast_signed()))
 }

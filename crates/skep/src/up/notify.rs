@@ -1,17 +1,8 @@
 //! Notifies systemd of the service's state (`Type=notify`).
 
-use std::{
-    ffi::OsStr,
-    io,
-    os::{
-        linux::net::SocketAddrExt,
-        unix::{
-            ffi::OsStrExt,
-            net::{SocketAddr, UnixDatagram},
-        },
-    },
-    time::Duration,
-};
+use std::time::Duration;
+
+use skep_upgrade::sd_notify as send;
 
 /// The service is ready.
 pub(crate) fn ready() {
@@ -42,18 +33,16 @@ fn sd_notify(message: &str) {
     }
 }
 
-/// Sends to a path, or to an abstract socket if it begins with `@`.
-fn send(socket: &OsStr, message: &str) -> io::Result<()> {
-    let address = match socket.as_bytes().strip_prefix(b"@") {
-        Some(name) => SocketAddr::from_abstract_name(name)?,
-        None => SocketAddr::from_pathname(socket)?,
-    };
-    UnixDatagram::unbound()?.send_to_addr(message.as_bytes(), &address)?;
-    Ok(())
-}
-
 #[cfg(test)]
 mod tests {
+    use std::{
+        ffi::OsStr,
+        os::{
+            linux::net::SocketAddrExt,
+            unix::net::{SocketAddr, UnixDatagram},
+        },
+    };
+
     use super::*;
 
     #[test]

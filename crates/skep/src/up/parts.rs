@@ -129,9 +129,19 @@ impl Parts {
         let host = self.host.take();
         // A supervisor handles the second signal itself.
         let is_supervised = host.as_ref().is_some_and(Host::is_supervised);
+        // Until a server is ready, the unit's `TimeoutStartSec` applies: reading a long log may keep the runtime busy.
+        let guard = || {
+            if host.is_some() {
+                skep_upgrade::start_watchdog(is_supervised);
+            }
+        };
+        if ready.is_none() {
+            guard();
+        }
         let outcome = loop {
             tokio::select! {
                 Ok(server) = server_ready(&mut ready), if up.is_some() => {
+                    guard();
                     self.start_agent(Some(server.socket.clone()));
                     if let Some(up) = up.take() {
                         up(&server).await;

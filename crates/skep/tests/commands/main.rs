@@ -9,6 +9,7 @@ mod reading;
 mod replacing;
 mod sealed;
 mod terminal;
+mod watchdog;
 mod what_if;
 mod workloads;
 mod writing;
