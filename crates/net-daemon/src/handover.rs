@@ -25,7 +25,9 @@ use rustix::net::{
     SendFlags, recvmsg, sendmsg,
 };
 use serde::{Deserialize, Serialize};
+use skep_net_ingress::kill_predecessor;
 use skep_sys::file::{self, Durability};
+use tokio::runtime::Handle;
 
 use crate::{
     AttachedPod, Certificate, DnsClient, MeshPod,
@@ -75,14 +77,25 @@ pub fn socket(directory: &Path) -> PathBuf {
     directory.join(SOCKET)
 }
 
-/// Requests the state of the running netd; `None` if none runs. Blocks.
+/// Requests the state of the running netd; `None` if none runs. One that hangs is killed. Blocks, and needs a runtime.
 pub(crate) fn take_over(directory: &Path) -> io::Result<Option<Takeover>> {
-    use io::ErrorKind::{ConnectionRefused, NotFound};
-    let mut stream = match by_short_path(directory, SOCKET, UnixStream::connect) {
+    use io::ErrorKind::{ConnectionRefused, NotFound, WouldBlock};
+    let stream = match by_short_path(directory, SOCKET, UnixStream::connect) {
         Err(error) if [ConnectionRefused, NotFound].contains(&error.kind()) => return Ok(None),
         connected => connected?,
     };
     stream.set_read_timeout(Some(TIMEOUT))?;
+    match receive_all(stream.try_clone()?) {
+        Err(error) if error.kind() == WouldBlock => {
+            stream.set_nonblocking(true)?;
+            Handle::current().block_on(kill_predecessor(&stream.try_into()?))?;
+            Err(io::Error::other("it did not answer, and was killed"))
+        }
+        received => received.map(Some),
+    }
+}
+
+fn receive_all(mut stream: UnixStream) -> io::Result<Takeover> {
     let mut length = [0; 4];
     stream.read_exact(&mut length)?;
     let mut document = Vec::new();
@@ -94,11 +107,11 @@ pub(crate) fn take_over(directory: &Path) -> io::Result<Option<Takeover>> {
         .sockets
         .iter()
         .map(|name| Ok((name.clone(), receive(&stream)?)));
-    Ok(Some(Takeover {
+    Ok(Takeover {
         sockets: sockets.collect::<io::Result<_>>()?,
         handover_state,
         predecessor: Predecessor(stream),
-    }))
+    })
 }
 
 /// Returns once the successor has confirmed. Blocks.

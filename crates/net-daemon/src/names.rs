@@ -103,6 +103,16 @@ impl Names {
         Ok(())
     }
 
+    /// Checks that the resolver answers a name of the cluster.
+    ///
+    /// # Errors
+    /// Why it does not, in words.
+    pub(crate) async fn check(&self) -> Result<(), String> {
+        let name = format!("dns-version.{}", self.cluster.node.known().settings.domain);
+        let checked = self.resolver().1.check(&name).await;
+        checked.map_err(|error| format!("its resolver does not answer {name}: {error}"))
+    }
+
     /// Open sockets would keep the pod's network namespace.
     pub(crate) fn end(&self, uid: &str) {
         self.served.locked().remove(uid).into_iter().for_each(close);

@@ -48,6 +48,9 @@ const DRAIN_EVERY: Duration = Duration::from_secs(1);
 /// How long a replaced process has for the queries that it has accepted.
 const QUERIES_GRACE: Duration = Duration::from_secs(10);
 
+/// The interval of [`Report::Checked`].
+const CHECK_EVERY: Duration = Duration::from_secs(5);
+
 /// Reports caused by traffic that wait for the agent.
 const REPORTS_MAX: usize = 1024;
 
@@ -74,6 +77,7 @@ pub async fn run(directory: PathBuf, agent: UnixStream) -> io::Result<()> {
     let mut tasks = JoinSet::new();
     let flows_every = config.flows_every;
     let services = Arc::new(Services::new(directory, config, output, &mut tasks));
+    tasks.spawn(Arc::clone(&services).check());
     loop {
         match read(&mut commands).await? {
             Some(NetdCommand::Begin) => break,
@@ -121,12 +125,20 @@ impl Services {
         }
     }
 
+    /// Feeds the agent's watchdog, also during a takeover. Returns without an agent.
+    async fn check(self: Arc<Self>) {
+        while self.node.state().agent_lost.is_none() {
+            sleep(CHECK_EVERY).await;
+            self.node.report(Report::Checked(self.names.check().await));
+        }
+    }
+
     /// Takes over from a predecessor, if there is one.
     async fn begin(&self) -> io::Result<HandoverListener> {
         let directory = self.node.directory.clone();
         let taken = blocking(move || handover::take_over(&directory)).await;
         let taken = taken.unwrap_or_else(|error| {
-            // Without its socket, it ends and frees its ports.
+            // One that hangs has been killed. Any other ends without its socket, and frees its ports.
             tracing::warn!(%error, "the previous netd did not hand over");
             None
         });

@@ -4,6 +4,7 @@
 //! Cluster names are answered from memory ([`Cluster::lookup`]); others are forwarded to the machine's name servers or to those
 //! configured for a domain, and cached. [`client`] offers the same wire format to those who ask a name server themselves.
 
+mod check;
 pub mod client;
 mod cluster;
 mod framing;

@@ -13,7 +13,7 @@ use tokio::{
 use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
 
 use crate::{
-    BindTarget, Client, Cluster, DomainServers,
+    BindTarget, Client, Cluster, DomainServers, check,
     responder::{Responder, SharedState},
     sockets::Sockets,
     tcp, udp,
@@ -136,6 +136,26 @@ impl Resolver {
             _socket: udp,
             stop,
         })
+    }
+
+    /// Queries the resolver for the TXT record of a name of the cluster.
+    ///
+    /// # Errors
+    /// If no record comes back.
+    pub async fn check(&self, name: &str) -> io::Result<()> {
+        let responder = Responder {
+            shared: self.shared.clone(),
+            client: Client {
+                namespace: String::new(),
+                pod: String::new(),
+                uid: String::new(),
+                searches: Vec::new(),
+                servers: None,
+            },
+            // Nothing is forwarded.
+            slots: Arc::new(Semaphore::new(0)),
+        };
+        check::query(Arc::new(responder), name).await
     }
 
     fn failed(&self, source: io::Error) -> Error {

@@ -23,5 +23,5 @@ mod upstream;
 pub use mesh::{MeshConnection, MeshProxy};
 pub use report::{Access, Notice, Report, Traffic};
 pub use run::{Error, Options, run};
-pub use server::dismiss;
+pub use server::{dismiss, kill_predecessor};
 pub use upstream::Dialer;

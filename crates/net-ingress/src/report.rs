@@ -34,6 +34,8 @@ pub enum Report {
     },
     /// The routes are those of this revision of the facts.
     Applied(u64),
+    /// Every few seconds, unless a thread hangs: all threads run and accept connections, or why one cannot accept.
+    Checked(Result<(), String>),
     /// A problem of an Ingress, a Gateway or a route.
     Notice(Notice),
     /// The traffic of a route since its last report.

@@ -16,6 +16,7 @@ use std::{
 use skep_sys::Locked;
 use tokio::{
     io::AsyncRead,
+    task::JoinSet,
     time::{MissedTickBehavior, interval},
 };
 
@@ -28,7 +29,7 @@ use crate::{
     upstream::Spool,
 };
 
-/// The interval at which counters are written, and occupied addresses are retried.
+/// The interval at which counters are written, the threads are checked, and occupied addresses are retried.
 const TICK: Duration = Duration::from_secs(5);
 
 /// Time limits for a shutdown.
@@ -204,6 +205,7 @@ impl RunningProxy {
         let mut tick = interval(TICK);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut has_input = true;
+        let mut check = JoinSet::new();
         loop {
             tokio::select! {
                 applied = facts.next(), if has_input => match applied {
@@ -222,10 +224,14 @@ impl RunningProxy {
                     }
                     self.follow().await;
                     self.report_traffic();
+                    if check.is_empty() {
+                        check.spawn(self.threads.check());
+                    }
                     for notice in facts.take_failures() {
                         self.proxy.reporter.emit(&Report::Notice(notice));
                     }
                 }
+                Some(Ok(result)) = check.join_next() => self.proxy.reporter.emit(&Report::Checked(result)),
                 () = is_replaced(&mut replaced) => return Ok(true),
                 () = &mut end => return Ok(false),
             }

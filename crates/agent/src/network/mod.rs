@@ -19,6 +19,7 @@ mod probes;
 mod refusals;
 mod sweep;
 mod timer;
+mod watchdog;
 
 use std::{
     collections::BTreeSet,

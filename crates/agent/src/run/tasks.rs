@@ -147,7 +147,7 @@ impl Parts {
             spawn(tasks, "ingress", ingress::supervise(handles, config));
         }
         let handles = handles!(self => netd::Handles {
-            config, machine, addresses, events, outbox, link, checkpoint, network
+            config, machine, health, addresses, events, outbox, link, checkpoint, network
         });
         let tls = membership.map(|membership| membership.tls().clone());
         spawn(

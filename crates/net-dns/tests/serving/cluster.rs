@@ -79,6 +79,11 @@ impl TestCluster {
         self.resolver.serve(client, target)
     }
 
+    pub(crate) fn check(&self) -> Result<(), String> {
+        let checked = self.resolver.check("dns-version.cluster.local");
+        self.runtime.block_on(checked).map_err(|error| error.to_string())
+    }
+
     /// The external names that pods have resolved.
     pub(crate) fn resolutions(&self) -> Vec<Resolution> {
         self.names.resolutions.lock().unwrap().clone()

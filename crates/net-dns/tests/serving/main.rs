@@ -203,3 +203,12 @@ fn a_silent_name_server_is_waited_for_once_and_used_when_it_is_back() {
         }
     });
 }
+
+#[test]
+fn the_resolver_passes_its_own_check_only_with_an_answer() {
+    assert_eq!(TestCluster::new(Shop::Known, &[]).check(), Ok(()));
+    assert_eq!(
+        TestCluster::new(Shop::Unknown, &[]).check(),
+        Err("SERVFAIL".to_owned())
+    );
+}

@@ -23,10 +23,10 @@ use tokio::{
     time::timeout,
 };
 
-use super::{Listener, Listeners, Role};
+use super::{Listener, Listeners, Role, kill_predecessor};
 
-/// The timeout for an answer of the predecessor.
-const HANDOVER_TIMEOUT: Duration = Duration::from_secs(2);
+/// A predecessor that does not answer within this time hangs.
+const HANDOVER_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// Waits for a successor.
 pub(crate) struct Successor(UnixListener);
@@ -69,20 +69,24 @@ impl Successor {
 /// Takes over the sockets of the running proxy, which then shuts down; empty if none runs.
 ///
 /// # Errors
-/// Where it does not answer.
+/// Where it does not answer; it is killed then.
 pub(crate) async fn take_over(path: &Path) -> io::Result<Listeners> {
     use io::ErrorKind::{ConnectionRefused, NotFound};
-    let receiving = async {
-        let stream = UnixStream::connect(path).await?;
-        stream.async_io(Interest::READABLE, || receive(&stream)).await
+    let stream = match UnixStream::connect(path).await {
+        Err(error) if [ConnectionRefused, NotFound].contains(&error.kind()) => {
+            return Ok(Listeners::default());
+        }
+        connected => connected?,
     };
-    let received = timeout(HANDOVER_TIMEOUT, receiving)
-        .await
-        .unwrap_or_else(|_| Err(io::Error::new(io::ErrorKind::TimedOut, "it does not answer")));
-    match received {
-        Err(error) if [ConnectionRefused, NotFound].contains(&error.kind()) => Ok(Listeners::default()),
-        other => other,
+    let receiving = stream.async_io(Interest::READABLE, || receive(&stream));
+    if let Ok(received) = timeout(HANDOVER_TIMEOUT, receiving).await {
+        return received;
     }
+    kill_predecessor(&stream).await?;
+    Err(io::Error::new(
+        io::ErrorKind::TimedOut,
+        "it did not answer, and was killed",
+    ))
 }
 
 /// Shuts the running proxy down gracefully, without a successor.

@@ -6,7 +6,7 @@ use std::{
     io,
     net::SocketAddr,
     sync::{
-        Arc,
+        Arc, Mutex,
         atomic::{AtomicUsize, Ordering::Relaxed},
     },
     task::Poll,
@@ -14,10 +14,11 @@ use std::{
     time::Duration,
 };
 
+use skep_sys::Locked;
 use tokio::{
     net::{TcpListener, TcpStream},
     runtime::Builder,
-    sync::mpsc,
+    sync::{mpsc, oneshot},
     time::sleep,
 };
 use tokio_util::task::TaskTracker;
@@ -52,6 +53,8 @@ struct Inbox {
 enum Assignment {
     Listener(Listener),
     Connection(std::net::TcpStream, SocketAddr, Listener),
+    /// Answered with the last failure to accept since the check before.
+    Check(oneshot::Sender<Option<io::Error>>),
 }
 
 /// One thread.
@@ -61,6 +64,7 @@ struct Server {
     worker: Arc<Worker>,
     shutdown: Shutdown,
     tls: Tls,
+    accept_error: Mutex<Option<io::Error>>,
 }
 
 /// Counts a connection until it is dropped.
@@ -100,6 +104,7 @@ impl Threads {
                 }),
                 shutdown: shutdown.child(),
                 tls: tls.clone(),
+                accept_error: Mutex::default(),
             });
             let runtime = Builder::new_current_thread().enable_all().build()?;
             thread::Builder::new()
@@ -108,6 +113,24 @@ impl Threads {
                 .spawn(move || runtime.block_on(server.run(given)))?;
         }
         Ok(Self { inboxes, tasks })
+    }
+
+    /// Asks each thread, on the path that new connections take, whether it accepts them. Never resolves while a thread hangs.
+    pub(crate) fn check(&self) -> impl Future<Output = Result<(), String>> + use<> {
+        let inboxes = Arc::clone(&self.inboxes);
+        async move {
+            let mut result = Ok(());
+            for inbox in &*inboxes {
+                let (reply, answer) = oneshot::channel();
+                drop(inbox.assignments.send(Assignment::Check(reply)).await);
+                match answer.await {
+                    Ok(None) => {}
+                    Ok(Some(error)) => result = Err(format!("it cannot accept connections: {error}")),
+                    Err(_) => result = Err("one of its threads has ended".to_owned()),
+                }
+            }
+            result
+        }
     }
 
     /// Makes all threads accept connections from a socket.
@@ -141,6 +164,7 @@ impl Server {
                         }
                     });
                 }
+                Assignment::Check(reply) => drop(reply.send(self.accept_error.locked().take())),
                 Assignment::Connection(stream, peer, listener) => match TcpStream::from_std(stream) {
                     Ok(stream) => self.serve(stream, peer, &listener),
                     Err(error) => tracing::warn!("{peer}: {error}"),
@@ -164,6 +188,7 @@ impl Server {
                 Err(error) if is_about_connection(&error) => {}
                 Err(error) => {
                     tracing::warn!("cannot accept a connection: {error}");
+                    *self.accept_error.locked() = Some(error);
                     sleep(EXHAUSTED).await;
                 }
             }

@@ -124,3 +124,13 @@ async fn a_proxy_without_an_agent_goes_on_until_its_socket_is_removed() {
     std::fs::write(&socket, "").unwrap();
     (&mut proxy.task).await.expect("it ends by itself");
 }
+
+#[tokio::test]
+async fn the_proxy_reports_that_its_threads_run() {
+    let mut proxy = Proxy::start(&[]).await;
+    let checked = proxy.report(|report| match report {
+        skep_net_ingress::Report::Checked(result) => Some(result),
+        _ => None,
+    });
+    assert_eq!(checked.await, Ok(()));
+}

@@ -31,6 +31,8 @@ pub(super) struct Proxy {
 /// An event of the proxy process.
 pub(super) enum ProxyEvent {
     Report(Report),
+    /// The proxy has not reported a check for too long.
+    Hung,
     /// The proxy has exited, as described.
     Ended(String),
 }
@@ -76,10 +78,14 @@ impl Proxy {
         let written = timeout(WRITE_TIMEOUT, writing).await;
         let written = written.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
         if written.is_err() {
-            // The exit is reported like any other.
-            drop(self.process.start_kill());
+            self.kill();
         }
         written
+    }
+
+    /// The exit is reported like any other, once the ports are free.
+    pub(super) fn kill(&mut self) {
+        drop(self.process.start_kill());
     }
 
     /// The proxy's next event. Cancel safe.

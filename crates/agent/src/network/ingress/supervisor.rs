@@ -8,6 +8,7 @@ use skep_agent_node::{
 };
 use skep_api::NodeIngress;
 use skep_net_ingress::{Notice, Report};
+use skep_observe_evidence::Part;
 use skep_proto::{EventReport, NetworkFacts};
 use skep_sys::Backoff;
 use tokio::time::Instant;
@@ -19,7 +20,7 @@ use super::{
     socket,
     status::ProxyStatus,
 };
-use crate::network::Network;
+use crate::network::{Network, watchdog::Watchdog};
 
 /// The wait before a proxy that has ended is started again; it doubles with each.
 const WAIT_MIN: Duration = Duration::from_millis(500);
@@ -44,6 +45,8 @@ pub(crate) async fn supervise(handles: Arc<Handles>, config: IngressConfig) {
         handles,
         config,
         proxy: None,
+        watchdog: None,
+        has_hung: false,
         has_ipv6: false,
         status: ProxyStatus::default(),
         sent: 0,
@@ -63,7 +66,7 @@ pub(crate) async fn supervise(handles: Arc<Handles>, config: IngressConfig) {
         tokio::select! {
             () = supervisor.handles.ingress.has_changed.notified() => {}
             Ok(()) = ipv6.changed() => {}
-            output = next(&mut supervisor.proxy) => supervisor.handle(output),
+            output = next(&mut supervisor.proxy, &mut supervisor.watchdog) => supervisor.handle(output),
             () = until(pause) => supervisor.pause = None,
         }
     }
@@ -73,6 +76,10 @@ struct Supervisor {
     handles: Arc<Handles>,
     config: IngressConfig,
     proxy: Option<Proxy>,
+    /// While there is something to serve.
+    watchdog: Option<Watchdog>,
+    /// The watchdog has killed the proxy.
+    has_hung: bool,
     /// The proxy listens on IPv6 too.
     has_ipv6: bool,
     status: ProxyStatus,
@@ -112,6 +119,8 @@ impl Supervisor {
             match Proxy::start(&self.config, self.has_ipv6, &self.handles.config.data_dir) {
                 Ok(proxy) => {
                     self.proxy = Some(proxy);
+                    self.has_hung = false;
+                    self.watchdog().reset();
                     self.started = Instant::now();
                     (self.sent, self.applied) = (facts.revision, 0);
                 }
@@ -128,10 +137,22 @@ impl Supervisor {
 
     fn handle(&mut self, output: ProxyEvent) {
         match output {
+            ProxyEvent::Hung => {
+                self.has_hung = true;
+                self.proxy.iter_mut().for_each(Proxy::kill);
+                self.watchdog().reset();
+                let message = format!("the proxy for Ingresses {}", Watchdog::HUNG);
+                self.handles.events.node(true, "IngressProxyHung", message);
+            }
+            ProxyEvent::Ended(_) if self.has_hung => {
+                self.proxy = None;
+                self.failed(Watchdog::HUNG);
+            }
             ProxyEvent::Ended(how) => {
                 self.proxy = None;
                 self.failed(&format!("has ended: {how}"));
             }
+            ProxyEvent::Report(Report::Checked(result)) => self.watchdog().checked(result),
             ProxyEvent::Report(Report::Listening { http, https }) => {
                 self.status.listens(http, https);
                 self.publish(Some(self.status.node()));
@@ -153,12 +174,19 @@ impl Supervisor {
             ProxyEvent::Report(Report::Request(_)) => {}
             ProxyEvent::Report(Report::Lost(lines)) => {
                 tracing::warn!(lines, "ingress proxy reports dropped");
+                self.watchdog().reset();
             }
         }
     }
 
+    fn watchdog(&mut self) -> &mut Watchdog {
+        self.watchdog
+            .get_or_insert_with(|| Watchdog::new(&self.handles.health.evidence, Part::Proxy))
+    }
+
     /// Tries again, ever later.
     fn failed(&mut self, how: &str) {
+        self.watchdog().lost(how);
         if self.started.elapsed() >= STABLE_AFTER {
             self.failures = 0;
             self.backoff.reset();
@@ -183,6 +211,7 @@ impl Supervisor {
         if let Some(proxy) = self.proxy.take() {
             proxy.end();
         }
+        self.watchdog = None;
         self.status = ProxyStatus::default();
         // With it, the proxy of an agent before this one ends as well.
         drop(std::fs::remove_file(socket(&self.handles.config.data_dir)));
@@ -225,10 +254,13 @@ fn event(notice: Notice) -> EventReport {
 }
 
 /// The proxy's next event; pending for ever if there is no proxy.
-async fn next(proxy: &mut Option<Proxy>) -> ProxyEvent {
-    match proxy {
-        Some(proxy) => proxy.next().await,
-        None => std::future::pending().await,
+async fn next(proxy: &mut Option<Proxy>, watchdog: &mut Option<Watchdog>) -> ProxyEvent {
+    let (Some(proxy), Some(watchdog)) = (proxy, watchdog) else {
+        return std::future::pending().await;
+    };
+    tokio::select! {
+        event = proxy.next() => event,
+        () = watchdog.hung() => ProxyEvent::Hung,
     }
 }
 

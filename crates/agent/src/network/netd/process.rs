@@ -80,7 +80,7 @@ impl Running {
         Ok(())
     }
 
-    /// The next report, or how netd has failed; it is killed then. Cancel-safe until it fails.
+    /// The next report, or how netd has failed. Cancel-safe until it fails.
     pub(super) async fn next(&mut self) -> Result<Report, String> {
         let how = tokio::select! {
             biased;
@@ -93,16 +93,13 @@ impl Running {
             },
             Some(how) = self.tasks.join_next() => how.unwrap_or_else(|error| error.to_string()),
         };
-        if let Some(child) = &mut self.child {
-            drop(child.start_kill());
-        }
         Err(how)
     }
 
-    /// Waits until a failed process has freed its ports.
-    pub(super) async fn reap(self) {
+    /// Kills a failed process, and waits until it has freed its ports.
+    pub(super) async fn kill(self) {
         if let Some(mut child) = self.child {
-            drop(child.wait().await);
+            drop(child.kill().await);
         }
     }
 }

@@ -3,10 +3,11 @@
 use std::{io, sync::Arc, time::Duration};
 
 use skep_agent_node::{
-    Bridge, Events, Link, Machine, Outbox, PodAddresses, checkpoint::Checkpoint, clock, config::AgentConfig,
-    link::LinkState,
+    Bridge, Events, Link, Machine, NodeHealth, Outbox, PodAddresses, checkpoint::Checkpoint, clock,
+    config::AgentConfig, link::LinkState,
 };
 use skep_net_daemon::{Certificate, Config, Event, NetdCommand, NodeReadiness, Report, Subject, line};
+use skep_observe_evidence::Part;
 use skep_pki::Tls;
 use skep_proto::EventReport;
 use skep_sys::{Backoff, Locked};
@@ -17,7 +18,7 @@ use tokio::{
 };
 
 use super::{Netd, process::Running};
-use crate::network::{Command, Network, refusals::Refusals};
+use crate::network::{Command, Network, refusals::Refusals, watchdog::Watchdog};
 
 /// The wait before a process that has ended is started again; it doubles with each.
 const WAIT_MIN: Duration = Duration::from_millis(50);
@@ -33,6 +34,7 @@ const STANDING_EVERY: Duration = Duration::from_millis(400);
 pub(crate) struct Handles {
     pub(crate) config: Arc<AgentConfig>,
     pub(crate) machine: Arc<Machine>,
+    pub(crate) health: Arc<NodeHealth>,
     pub(crate) addresses: Arc<PodAddresses>,
     pub(crate) events: Arc<Events>,
     pub(crate) outbox: Arc<Outbox>,
@@ -62,16 +64,20 @@ pub(crate) async fn supervise(handles: Arc<Handles>, tls: Tls) {
         allowing: JoinSet::new(),
     };
     let mut backoff = Backoff::new(WAIT_MIN, WAIT_MAX);
+    // A node that has never needed a netd has no such part.
+    let mut watchdog = None;
     loop {
         let started = Instant::now();
-        let how = match supervisor.start() {
-            Ok(None) => {
-                netd.wake.notified().await;
-                continue;
-            }
-            Ok(Some(running)) => supervisor.follow(running).await,
+        let Some(running) = supervisor.start().transpose() else {
+            netd.wake.notified().await;
+            continue;
+        };
+        let watchdog = watchdog.get_or_insert_with(|| Watchdog::new(&handles.health.evidence, Part::Netd));
+        let how = match running {
+            Ok(running) => supervisor.follow(running, watchdog).await,
             Err(error) => format!("cannot be started: {error}"),
         };
+        watchdog.lost(&how);
         netd.lose(&how);
         handles.addresses.set_announced(Vec::new());
         if started.elapsed() >= STABLE_AFTER {
@@ -113,7 +119,8 @@ impl Supervisor<'_> {
     }
 
     /// Returns how the process has failed.
-    async fn follow(&mut self, mut running: Running) -> String {
+    async fn follow(&mut self, mut running: Running, watchdog: &mut Watchdog) -> String {
+        watchdog.reset();
         let mut renewed = self.tls.changes();
         let mut sent = None;
         let mut tick = interval(STANDING_EVERY);
@@ -121,9 +128,10 @@ impl Supervisor<'_> {
         let how = loop {
             tokio::select! {
                 report = running.next() => match report {
-                    Ok(report) => self.handle(report),
+                    Ok(report) => self.handle(report, watchdog),
                     Err(how) => break how,
                 },
+                () = watchdog.hung() => break Watchdog::HUNG.to_owned(),
                 Some(Ok(number)) = self.allowing.join_next() => self.netd.send(&NetdCommand::Allowed(number)),
                 () = renewed.changed() => self.credentials().iter().for_each(|command| self.netd.send(command)),
                 _ = tick.tick() => {
@@ -135,7 +143,7 @@ impl Supervisor<'_> {
             }
         };
         self.allowing = JoinSet::new();
-        running.reap().await;
+        running.kill().await;
         how
     }
 
@@ -162,8 +170,9 @@ impl Supervisor<'_> {
         })
     }
 
-    fn handle(&mut self, report: Report) {
+    fn handle(&mut self, report: Report, watchdog: &mut Watchdog) {
         match report {
+            Report::Checked(result) => watchdog.checked(result),
             Report::Done(number, result) => {
                 self.netd.state.locked().has_answered = true;
                 match (self.netd.state.locked().waiting.remove(&number), result) {
