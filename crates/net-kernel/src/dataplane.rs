@@ -32,6 +32,9 @@ pub trait Dataplane: Send + Sync + 'static {
     /// IPv6 address.
     async fn fit(&self, pod: &Interface) -> Result<(), Error>;
 
+    /// The MTU that new pods get.
+    async fn pod_mtu(&self) -> Result<u32, Error>;
+
     /// Removes a pod's interface by its name on the node.
     async fn detach(&self, name: &str) -> Result<(), Error>;
 
@@ -80,6 +83,10 @@ pub trait Dataplane: Send + Sync + 'static {
     /// Subscribes to changes made by other programs, and to logged packets.
     async fn notices(&self) -> Result<mpsc::Receiver<Notice>, Error>;
 
+    /// Compares the kernel's routes, rules and settings with those last set. The kernel does not announce every change: it drops
+    /// the routes of an interface silently when that goes down or loses its address.
+    async fn differences(&self) -> Result<Vec<Difference>, Error>;
+
     /// Removes all interfaces, routes and rules of an owner.
     async fn tear_down(&self, owner: &str) -> Result<(), Error>;
 }
@@ -101,6 +108,8 @@ pub struct NodeNetwork {
     pub address: IpAddr,
     /// Reach other nodes through VXLAN instead of direct routes.
     pub vxlan: bool,
+    /// A limit for the MTU of pods and tunnels, which otherwise follows from the uplink's.
+    pub mtu_max: Option<u32>,
     /// The address of the DNS resolver, for pods that cannot have it in their own namespace.
     pub resolver: Option<IpAddr>,
     /// With it, all blocks have counterparts of IPv6.
@@ -172,6 +181,15 @@ pub enum Stale {
     Refused(Box<dyn Fn(SocketAddr, SocketAddr, u8) -> bool + Send>),
 }
 
+/// Something that the kernel no longer has as it was set.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Difference {
+    /// A sentence, such as "the route to 10.244.1.0/24 is missing".
+    pub what: String,
+    /// The notice whose handling repairs it.
+    pub notice: Notice,
+}
+
 /// An event of the network.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Notice {
@@ -179,7 +197,7 @@ pub enum Notice {
     RulesTouched,
     /// Another program has changed the node's settings, routes, devices or firewall: prepare the node and set its peers again.
     NodeTouched,
-    /// A pod's interface was removed. Attach it again, unless its container has ended.
+    /// A pod's interface was removed, or has lost its route. Attach it again, unless its container has ended.
     InterfaceGone(String),
     /// A rule has logged a packet.
     Logged {

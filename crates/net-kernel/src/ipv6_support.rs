@@ -20,7 +20,7 @@ pub(crate) fn obstacle(node: &Node, wanted: Option<Ipv6Prefix>) -> Option<String
     }
     if node.wireguard_mtu() < MTU_MIN {
         return Some(format!(
-            "the uplink's MTU leaves tunnels less than the {MTU_MIN} bytes that IPv6 needs: raise it"
+            "the uplink's MTU or --pod-mtu leaves tunnels less than the {MTU_MIN} bytes that IPv6 needs: raise it"
         ));
     }
     let prefix = wanted?;

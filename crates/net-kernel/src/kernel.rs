@@ -16,8 +16,8 @@ use skep_sys::Locked;
 use tokio::{net::TcpListener, sync::mpsc};
 
 use crate::{
-    Dataplane, Echoes, Error, Interface, NodeNetwork, Notice, PrivateKey, Stale, connections, events,
-    ipv6_support,
+    Dataplane, Difference, Echoes, Error, Interface, NodeNetwork, Notice, PrivateKey, Stale, connections,
+    differences, events, ipv6_support,
     links::{networks, pods},
     node::Node,
     shared::Shared,
@@ -82,6 +82,10 @@ impl Dataplane for Kernel {
             pods::fit(&node, &pod, shared.pod_mtu(&node))
         })
         .await
+    }
+
+    async fn pod_mtu(&self) -> Result<u32, Error> {
+        self.wait(|shared| Ok(shared.pod_mtu(&*shared.node()?))).await
     }
 
     async fn detach(&self, name: &str) -> Result<(), Error> {
@@ -157,6 +161,10 @@ impl Dataplane for Kernel {
 
     async fn notices(&self) -> Result<mpsc::Receiver<Notice>, Error> {
         events::watch(&self.shared, &self.shared.node()?)
+    }
+
+    async fn differences(&self) -> Result<Vec<Difference>, Error> {
+        self.wait(differences::find).await
     }
 
     async fn tear_down(&self, owner: &str) -> Result<(), Error> {

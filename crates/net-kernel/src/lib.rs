@@ -5,6 +5,7 @@ pub mod arp;
 mod connections;
 mod dataplane;
 mod dhcp_socket;
+mod differences;
 mod echo;
 mod error;
 mod events;
@@ -27,7 +28,7 @@ mod sockets;
 mod tag;
 
 pub use connections::{Conntrack, Translated};
-pub use dataplane::{Dataplane, Interface, NodeNetwork, Notice, PrivateKey, Stale};
+pub use dataplane::{Dataplane, Difference, Interface, NodeNetwork, Notice, PrivateKey, Stale};
 pub use dhcp_socket::DhcpSocket;
 pub use echo::Echoes;
 pub use error::Error;

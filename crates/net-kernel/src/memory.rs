@@ -19,7 +19,9 @@ use tokio::{
     sync::{mpsc, oneshot},
 };
 
-use crate::{Dataplane, Echoes, Error, Interface, NodeNetwork, Notice, PrivateKey, Stale};
+use crate::{
+    Dataplane, Difference, Echoes, Error, Interface, NodeNetwork, Notice, PrivateKey, Stale, node::USUAL_MTU,
+};
 
 /// Notices that may wait for the agent.
 const NOTICES_MAX: usize = 16;
@@ -33,6 +35,7 @@ struct State {
     node: Option<NodeNetwork>,
     interfaces: BTreeMap<String, Interface>,
     replaced: u32,
+    differences: Vec<Difference>,
     error: Option<String>,
     stall: Option<oneshot::Sender<()>>,
     notices: Option<mpsc::Sender<Notice>>,
@@ -85,6 +88,11 @@ impl Memory {
         drop(notices.map(|notices| notices.try_send(notice)));
     }
 
+    /// Comparisons find these differences from now on, whatever is repaired.
+    pub fn differ(&self, differences: Vec<Difference>) {
+        self.lock().differences = differences;
+    }
+
     fn lock(&self) -> MutexGuard<'_, State> {
         self.0.locked()
     }
@@ -125,6 +133,15 @@ impl Dataplane for Memory {
 
     async fn fit(&self, _: &Interface) -> Result<(), Error> {
         self.prepared().map(drop)
+    }
+
+    async fn pod_mtu(&self) -> Result<u32, Error> {
+        Ok(self
+            .prepared()?
+            .node
+            .as_ref()
+            .and_then(|node| node.mtu_max)
+            .unwrap_or(USUAL_MTU))
     }
 
     async fn detach(&self, name: &str) -> Result<(), Error> {
@@ -190,6 +207,10 @@ impl Dataplane for Memory {
         let (notices, receiver) = mpsc::channel(NOTICES_MAX);
         self.prepared()?.notices = Some(notices);
         Ok(receiver)
+    }
+
+    async fn differences(&self) -> Result<Vec<Difference>, Error> {
+        Ok(self.prepared()?.differences.clone())
     }
 
     async fn tear_down(&self, _: &str) -> Result<(), Error> {

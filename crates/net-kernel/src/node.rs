@@ -15,7 +15,7 @@ const VXLAN_BYTES: u32 = 30;
 /// The overhead of WireGuard: 8 bytes of UDP, a header of 16 and a tag of 16.
 const WIREGUARD_BYTES: u32 = 40;
 /// The MTU where the node has no uplink.
-const USUAL_MTU: u32 = 1500;
+pub(crate) const USUAL_MTU: u32 = 1500;
 
 /// A prepared node.
 #[derive(Clone, Debug)]
@@ -63,7 +63,7 @@ impl Node {
         if self.network.vxlan {
             self.vxlan_mtu()
         } else {
-            self.uplink_mtu()
+            self.limited(self.uplink_mtu())
         }
     }
 
@@ -79,7 +79,11 @@ impl Node {
 
     fn tunnel_mtu(&self, overhead: u32) -> u32 {
         let ip_header = if self.network.address.is_ipv4() { 20 } else { 40 };
-        self.uplink_mtu().saturating_sub(ip_header + overhead)
+        self.limited(self.uplink_mtu().saturating_sub(ip_header + overhead))
+    }
+
+    fn limited(&self, mtu: u32) -> u32 {
+        self.network.mtu_max.map_or(mtu, |max| max.min(mtu))
     }
 
     fn uplink_mtu(&self) -> u32 {
@@ -89,7 +93,7 @@ impl Node {
     /// An unreachable route for addresses without a pod, whose packets would otherwise leave through the uplink, and a route for
     /// the service CIDR, so that processes of the node reach Services without a default route. The latter is a fallback: the
     /// machine's own networks may overlap the service CIDR.
-    fn routes(&self) -> impl Iterator<Item = Route> {
+    pub(crate) fn routes(&self) -> impl Iterator<Item = Route> {
         let route = |to, device, source, is_fallback| Route {
             to,
             via: None,

@@ -17,6 +17,11 @@ pub(crate) fn apply() -> Result<(), Error> {
     raise_connections()
 }
 
+/// False if the kernel is known not to forward IPv4.
+pub(crate) fn is_forwarding() -> bool {
+    !fs::read_to_string("/proc/sys/net/ipv4/ip_forward").is_ok_and(|value| value.trim() == "0")
+}
+
 /// Raises the size of the conntrack table: when it is full, the kernel drops packets of all pods.
 fn raise_connections() -> Result<(), Error> {
     const FOR_EACH_CORE: usize = 32 << 10;

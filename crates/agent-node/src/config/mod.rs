@@ -52,6 +52,8 @@ pub struct AgentConfig {
     pub node_ip: NodeIp,
     /// The provider of the pod network.
     pub pod_network: PodNetwork,
+    /// A limit for the MTU of pods, for a path that carries less than the uplink.
+    pub pod_mtu: Option<u32>,
     /// Where the node serves Ingresses, which it can where the agent connects pods.
     pub ingress: Option<IngressConfig>,
     /// The program `skep`, for `skep netd`. Without it, names, mutual TLS and announced addresses end with the agent.
@@ -131,6 +133,7 @@ impl Default for AgentConfig {
             taints: Vec::new(),
             node_ip: NodeIp::default(),
             pod_network: PodNetwork::default(),
+            pod_mtu: None,
             ingress: None,
             netd_program: None,
             domain_servers: Vec::new(),

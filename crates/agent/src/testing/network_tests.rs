@@ -4,7 +4,7 @@ use std::{net::IpAddr, sync::Arc};
 
 use skep_agent_node::config::{AgentConfig, PodNetwork};
 use skep_api::{ConditionStatus, NodeConditionType, Object};
-use skep_net_kernel::{Memory, Notice};
+use skep_net_kernel::{Difference, Memory, Notice};
 use tempfile::TempDir;
 
 use super::{
@@ -204,4 +204,17 @@ fn database() -> Object {
         "spec": { "clusterIP": "10.96.0.7", "ports": [{ "port": 5432 }] },
     }))
     .unwrap()
+}
+
+#[tokio::test]
+async fn a_difference_that_causes_no_notice_is_repaired() {
+    let scene = own_scene(&[pod("web").into()]).await;
+    ready(&scene, "web").await;
+    let before = scene.network.replaced();
+    scene.network.differ(vec![Difference {
+        what: "a route is missing".to_owned(),
+        notice: Notice::NodeTouched,
+    }]);
+    until("the network is set again", || scene.network.replaced() > before).await;
+    scene.agent.stop().await;
 }

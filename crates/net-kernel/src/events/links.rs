@@ -1,4 +1,4 @@
-//! Events about interfaces, routes and settings.
+//! Events about interfaces, addresses, routes and settings.
 
 use std::sync::Arc;
 
@@ -6,17 +6,19 @@ use skep_net_plan::links::Slot;
 
 use crate::{
     Notice,
-    links::{Link, Route},
+    links::{Link, Route, addresses},
     netlink::{KernelMessage, find, u32_of},
     node::Node,
     shared::Shared,
 };
 
-/// Interfaces, routes of both families, settings of both.
-pub(super) const GROUPS: [u32; 5] = [1, 7, 11, 24, 25];
+/// Interfaces; addresses, routes and settings of both families.
+pub(super) const GROUPS: [u32; 7] = [1, 5, 9, 7, 11, 24, 25];
 
 const NEW_LINK: u16 = 16;
 const LINK_GONE: u16 = 17;
+const NEW_ADDRESS: u16 = 20;
+const ADDRESS_GONE: u16 = 21;
 const ROUTE_GONE: u16 = 25;
 const SETTINGS: u16 = 80;
 
@@ -25,6 +27,7 @@ pub(super) struct LinkEvents {
     shared: Arc<Shared>,
     node: Arc<Node>,
     uplink_is_down: bool,
+    address_is_gone: bool,
 }
 
 impl LinkEvents {
@@ -33,6 +36,7 @@ impl LinkEvents {
             shared,
             node,
             uplink_is_down: false,
+            address_is_gone: false,
         }
     }
 
@@ -48,6 +52,7 @@ impl LinkEvents {
         let touched = match event.kind {
             LINK_GONE => return self.link_gone(&Link::parse(event.body)?),
             NEW_LINK => self.uplink_has_changed(&Link::parse(event.body)?),
+            NEW_ADDRESS | ADDRESS_GONE => self.address_is_back(event)?,
             ROUTE_GONE => {
                 let route = Route::parse(event.body)?;
                 route.metric == self.node.tag.metric && self.shared.has_peer(route.to)
@@ -66,6 +71,16 @@ impl LinkEvents {
         }
         let is_ours = link.alias.strip_prefix(tag)?.starts_with(' ');
         is_ours.then(|| Notice::InterfaceGone(link.name.clone()))
+    }
+
+    /// With its last IPv4 address, an interface loses its routes without an event. The renewal of a lease is no return.
+    fn address_is_back(&mut self, event: &KernelMessage<'_>) -> Option<bool> {
+        let (_, address) = addresses::parse(event.body)?;
+        if address != self.shared.node().ok()?.network.address {
+            return None;
+        }
+        let is_gone = event.kind == ADDRESS_GONE;
+        Some(std::mem::replace(&mut self.address_is_gone, is_gone) && !is_gone)
     }
 
     /// True if the uplink has another MTU, or has come up again: it lost its routes when it went down.

@@ -7,7 +7,11 @@ mod features;
 mod table;
 mod values;
 
-use std::{collections::BTreeSet, mem, os::fd::OwnedFd};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    mem,
+    os::fd::OwnedFd,
+};
 
 use nix::{errno::Errno, sys::socket::SockProtocol};
 use skep_net_plan::{
@@ -22,7 +26,7 @@ use crate::{
 };
 use batch::Batch;
 pub(crate) use table::has_chain;
-use table::{Generation, Table};
+use table::{Generation, Table, count_rules};
 pub(crate) use values::family_number;
 
 /// Changes in one transaction of an initial load, which holds the kernel's lock on all rules.
@@ -48,6 +52,10 @@ pub(crate) struct Filter {
     table: Option<(Table, Generation)>,
     /// Emptied chains that older kernels cannot delete in the transaction that removes the last reference.
     emptied: BTreeSet<Name>,
+    /// The number of rules in each chain.
+    counts: BTreeMap<Name, usize>,
+    /// Another transaction has come between ours since the rules were counted in the kernel.
+    is_count_due: bool,
 }
 
 impl Filter {
@@ -59,6 +67,8 @@ impl Filter {
             log_group,
             table: None,
             emptied: BTreeSet::new(),
+            counts: BTreeMap::new(),
+            is_count_due: false,
         })
     }
 
@@ -91,6 +101,35 @@ impl Filter {
         Ok(found.is_some() && found == self.table.as_ref().map(|(table, _)| *table))
     }
 
+    /// True if the table is intact, and has as many rules as were set. They are listed only after a foreign transaction.
+    pub(crate) fn has_all_rules(&mut self) -> Result<bool, Error> {
+        let doing = "look at the packet filter rules";
+        let now = Generation::now(&mut self.socket).doing(doing)?;
+        let Some((table, known)) = self.table else {
+            return Ok(false);
+        };
+        if known == now && !self.is_count_due {
+            return Ok(true);
+        }
+        let count = count_rules(&mut self.socket, self.family, &self.name).doing(doing)?;
+        let has_all = self.is_intact()? && count == self.counts.values().sum::<usize>();
+        if has_all {
+            self.table = Some((table, now));
+            self.is_count_due = false;
+        }
+        Ok(has_all)
+    }
+
+    fn count(&mut self, changes: &[Change]) {
+        for change in changes {
+            match change {
+                Change::SetRules(chain, rules) => drop(self.counts.insert(chain.clone(), rules.len())),
+                Change::RemoveChain(chain) => drop(self.counts.remove(chain)),
+                _ => {}
+            }
+        }
+    }
+
     /// Replaces all rules. An existing table is replaced in one transaction; a new one is filled first, and gets its base chains
     /// last.
     pub(crate) fn replace(&mut self, rules: &[Change]) -> Result<(), Error> {
@@ -109,6 +148,8 @@ impl Filter {
         let generation = Generation::now(&mut self.socket).doing(doing)?;
         let table = Table::find(&mut self.socket, self.family, &self.name).doing(doing)?;
         self.table = Some((table.ok_or_else(|| self.gone())?, generation));
+        self.counts.clear();
+        self.count(rules);
         Ok(())
     }
 
@@ -227,6 +268,7 @@ impl Filter {
             match self.socket.execute(batch.finish()) {
                 Ok(()) => {
                     self.table = Some((table, generation.next()));
+                    self.count(changes);
                     return Ok(());
                 }
                 Err(outdated) if outdated.errno == Errno::ERESTART => error = outdated,
@@ -238,6 +280,7 @@ impl Filter {
             }
             let now = Generation::now(&mut self.socket).doing("look at the packet filter rules")?;
             self.table = Some((table, now));
+            self.is_count_due = true;
         }
         Err(Failure::Refused(error))
     }

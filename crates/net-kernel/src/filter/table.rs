@@ -4,10 +4,11 @@ use nix::errno::Errno;
 use skep_net_plan::IpFamily;
 
 use super::family_number;
-use crate::netlink::{Messages, NFTABLES, NetlinkError, Socket, filter_header, filter_kind, find};
+use crate::netlink::{DUMP, Messages, NFTABLES, NetlinkError, Socket, filter_header, filter_kind, find};
 
 const GET_TABLE: u16 = filter_kind(NFTABLES, 1);
 const GET_CHAIN: u16 = filter_kind(NFTABLES, 4);
+const GET_RULE: u16 = filter_kind(NFTABLES, 7);
 const GET_GENERATION: u16 = filter_kind(NFTABLES, 16);
 
 /// The handle of a table. A table that is created again under the same name has another one.
@@ -62,6 +63,22 @@ pub(crate) fn has_chain(
         Err(error) if error.errno == Errno::ENOENT => Ok(false),
         found => found.map(|found| !found.is_empty()),
     }
+}
+
+/// The number of rules in all chains of a table.
+pub(super) fn count_rules(socket: &mut Socket, family: IpFamily, table: &str) -> Result<usize, NetlinkError> {
+    const TABLE: u16 = 1;
+    let query = || {
+        Messages::one(
+            GET_RULE,
+            DUMP,
+            &filter_header(family_number(family), 0),
+            |attributes| {
+                attributes.text(TABLE, table);
+            },
+        )
+    };
+    Ok(socket.request(query, |_| Some(()))?.len())
 }
 
 /// The generation id of the network namespace's ruleset, incremented with each transaction.

@@ -13,15 +13,17 @@ const ADDRESS: u16 = 1;
 const LOCAL: u16 = 2;
 
 /// All addresses, each with the index of its interface.
-pub(super) fn all(socket: &mut Socket) -> Result<Vec<(u32, IpAddr)>, NetlinkError> {
-    let read = |body: &[u8]| {
-        let (fixed, attributes) = body.split_at_checked(8)?;
-        Some((
-            u32_of(&fixed[4..])?,
-            address(find(attributes, LOCAL).or_else(|| find(attributes, ADDRESS))?)?,
-        ))
-    };
-    socket.request(|| Messages::one(GET_ADDRESS, DUMP, &[0; 8], |_| {}), read)
+pub(crate) fn all(socket: &mut Socket) -> Result<Vec<(u32, IpAddr)>, NetlinkError> {
+    socket.request(|| Messages::one(GET_ADDRESS, DUMP, &[0; 8], |_| {}), parse)
+}
+
+/// Reads a message about an address.
+pub(crate) fn parse(body: &[u8]) -> Option<(u32, IpAddr)> {
+    let (fixed, attributes) = body.split_at_checked(8)?;
+    Some((
+        u32_of(&fixed[4..])?,
+        address(find(attributes, LOCAL).or_else(|| find(attributes, ADDRESS))?)?,
+    ))
 }
 
 /// Removes loopback addresses within `blocks`, except those within `others`.

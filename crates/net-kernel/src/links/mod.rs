@@ -1,6 +1,6 @@
 //! Reads and changes interfaces, addresses, routes and neighbours (rtnetlink).
 
-mod addresses;
+pub(crate) mod addresses;
 mod kinds;
 mod link;
 pub(crate) mod networks;
@@ -9,10 +9,11 @@ pub(crate) mod peers;
 pub(crate) mod pods;
 mod requests;
 pub(crate) mod returned_blocks;
-mod routes;
+pub(crate) mod routes;
 pub(crate) mod second;
 mod support;
 mod uplink;
+mod vxlan;
 pub(crate) mod wireguard;
 
 use std::net::IpAddr;

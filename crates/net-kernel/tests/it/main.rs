@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a test that fails says where")]
 
 mod arp;
+mod differences;
 mod gate;
 mod links;
 mod matrix;

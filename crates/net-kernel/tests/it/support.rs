@@ -51,6 +51,7 @@ pub(crate) fn node(number: u8, address: [u8; 4]) -> NodeNetwork {
         services: block([10, 96, 0, 0], 12),
         address: address.into(),
         vxlan: true,
+        mtu_max: None,
         resolver: None,
         ipv6: None,
         primary: Default::default(),

@@ -107,6 +107,10 @@ pub(crate) struct NodeArgs {
     /// Who connects pods
     #[arg(long, value_name = "WHO", value_enum, default_value_t = Connector::Skep, help_heading = NODE)]
     pod_network: Connector,
+    /// With --pod-network skep: the largest packet of pods, for a path between nodes that drops larger ones [default: the MTU of
+    /// the node's interface, less the tunnel's headers]
+    #[arg(long, value_name = "BYTES", value_parser = clap::value_parser!(u32).range(576..=65535), help_heading = NODE)]
+    pod_mtu: Option<u32>,
     /// Name servers that pods query for a domain and all names below it, such as corp.example=10.0.0.1,10.0.0.2; may be given several times
     /// [default: those of the machine]
     #[arg(long, value_name = "DOMAIN=ADDRESSES", help_heading = NODE)]
@@ -198,6 +202,7 @@ impl NodeArgs {
             Connector::Engine => PodNetwork::Engine,
             Connector::Skep => PodNetwork::Own,
         };
+        config.pod_mtu = self.pod_mtu;
         let serves_ingresses = self.pod_network == Connector::Skep && !self.no_ingress;
         config.ingress = serves_ingresses.then(|| IngressConfig {
             http: self.ingress_http,

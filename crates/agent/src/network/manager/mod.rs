@@ -1,5 +1,6 @@
 //! The task that serializes all changes of the node's rules and routes.
 
+mod compare;
 mod ipv6;
 mod keys;
 mod node;
@@ -23,7 +24,7 @@ use tokio::{
     time::Instant,
 };
 
-use self::{node::explain, wireguard::Wireguard};
+use self::{compare::Comparisons, node::explain, wireguard::Wireguard};
 use super::{
     Command, Commands, Member, Reply,
     api_proxy::ApiProxy,
@@ -77,6 +78,7 @@ pub(crate) struct NetworkManager {
     listeners: Listeners,
     wireguard: Wireguard,
     ipv6: ipv6::Check,
+    comparisons: Comparisons,
     api_proxy: Option<ApiProxy>,
     retry: Retry,
     repair: Timer,
@@ -110,6 +112,7 @@ impl NetworkManager {
             listeners: Listeners::default(),
             wireguard: Wireguard::default(),
             ipv6: ipv6::Check::default(),
+            comparisons: Comparisons::default(),
             api_proxy: None,
             retry: Retry::default(),
             repair: Timer::default(),
@@ -135,6 +138,7 @@ impl NetworkManager {
                 () = self.listeners.timer.expired() => {}
                 () = self.wireguard.due() => {}
                 () = self.ipv6.due() => {}
+                () = self.comparisons.timer.expired() => self.compare().await,
                 () = self.bridges.expired() => self.has_checked_leftovers = false,
                 Some(joined) = self.leftovers_check.join_next() => {
                     let failed = |error: JoinError| Err(RuntimeError::Engine(error.to_string()));
@@ -279,6 +283,7 @@ impl NetworkManager {
         let done = done
             .map_err(|error| explain(&error))
             .and_then(|()| self.has_primary_family());
+        self.comparisons.failure = done.clone().err();
         for reply in self.waiting.drain(..) {
             // A caller that has stopped waiting needs no reply.
             drop(reply.send(done.clone()));
@@ -345,6 +350,7 @@ impl NetworkManager {
         }
         self.apply_ipv6(!builds).await;
         self.has_rules = true;
+        self.comparisons.begin(&self.handles.health.evidence);
         self.wireguard.report(&self.handles);
         if let Some(revision) = self.unreported.take() {
             self.rules_applied(revision);

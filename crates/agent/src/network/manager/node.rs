@@ -115,6 +115,7 @@ impl NetworkManager {
             services: settings.services,
             address: address.unwrap_or(Ipv4Addr::LOCALHOST.into()),
             vxlan: !settings.direct_routes,
+            mtu_max: self.handles.config.pod_mtu,
             resolver: Some(settings.resolver(self.ipv6.primary)),
             ipv6: planner.ipv6(),
             primary: self.ipv6.primary,

@@ -75,6 +75,7 @@ fn invalid_flags_are_refused_before_anything_starts() {
         ),
         ("--image-gc-high-threshold 80", "must be below"),
         ("--image-gc-high-threshold 101", "0..=100"),
+        ("--pod-mtu 500", "576..=65535"),
     ] {
         let error = config(line).unwrap_err();
         assert!(error.contains(part), "{line}: {error}");
@@ -91,6 +92,11 @@ fn a_node_serves_ingresses_by_default_where_skep_connects_pods() {
         .unwrap()
         .http;
     assert_eq!(http.to_string(), "10.0.0.1:8080");
+}
+
+#[test]
+fn the_mtu_of_pods_can_be_limited() {
+    assert_eq!(config("--pod-mtu 1350").unwrap().pod_mtu, Some(1350));
 }
 
 #[test]
