@@ -30,7 +30,7 @@ mod tag;
 pub use connections::{Conntrack, Translated};
 pub use dataplane::{Dataplane, Difference, Interface, NodeNetwork, Notice, PrivateKey, Stale};
 pub use dhcp_socket::DhcpSocket;
-pub use echo::Echoes;
+pub use echo::{EchoReply, Echoes};
 pub use error::Error;
 pub use filter::missing_features;
 pub use kernel::Kernel;

@@ -13,8 +13,8 @@ use tokio::sync::Notify;
 
 use super::{
     saved::{
-        MESH, NODE, OWNER, Owner, SETTINGS, Saved, document, encode, fact, fact_name, is_fact, named,
-        pod_name, status_name,
+        ANSWERED, MESH, NODE, OWNER, Owner, SETTINGS, Saved, document, encode, fact, fact_name, is_fact,
+        named, pod_name, status_name,
     },
     store::Changes,
 };
@@ -41,6 +41,8 @@ struct State {
     held_facts: Option<Changes>,
     /// See [`Saved::mesh`].
     mesh: Vec<u8>,
+    /// See [`Saved::answered`].
+    answered: BTreeSet<String>,
 }
 
 impl Checkpoint {
@@ -48,6 +50,17 @@ impl Checkpoint {
     pub fn begin(&self, saved: &Saved) {
         self.found(&saved.names);
         self.lock().mesh.clone_from(&saved.mesh);
+        self.lock().answered.clone_from(&saved.answered);
+    }
+
+    /// The other nodes that had answered probes before the agent's start.
+    pub fn take_answered(&self) -> BTreeSet<String> {
+        std::mem::take(&mut self.lock().answered)
+    }
+
+    /// Replaces the names of the nodes that have answered probes.
+    pub fn put_answered(&self, nodes: &BTreeSet<String>) {
+        self.change(|state| state.put(ANSWERED.to_owned(), encode(nodes)));
     }
 
     /// The workload certificates that were on disk at the agent's start, as JSON.
@@ -85,7 +98,7 @@ impl Checkpoint {
                     state.put(name, bytes);
                 }
             }
-            let is_of_network = |name: &str| is_fact(name) || name == SETTINGS || name == MESH;
+            let is_of_network = |name: &str| is_fact(name) || [SETTINGS, MESH, ANSWERED].contains(&name);
             let gone = state.names.difference(&keep).filter(|name| !is_of_network(name));
             for name in gone.cloned().collect::<Vec<_>>() {
                 state.remove(&name);

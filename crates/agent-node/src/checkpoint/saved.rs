@@ -33,6 +33,8 @@ pub struct Saved {
     pub settings: Option<NetworkSettings>,
     /// The keys and certificates for mutual TLS between workloads, as JSON.
     pub mesh: Vec<u8>,
+    /// The names of the other nodes that have answered probes.
+    pub(super) answered: BTreeSet<String>,
     /// Names of all documents.
     pub(super) names: BTreeSet<String>,
 }
@@ -69,6 +71,10 @@ impl Saved {
             }
             if name == MESH {
                 saved.mesh.clone_from(bytes);
+                continue;
+            }
+            if name == ANSWERED {
+                saved.answered = serde_json::from_slice(bytes).unwrap_or_default();
                 continue;
             }
             if name.starts_with(STATUS) {
@@ -110,6 +116,9 @@ const STATUS: &str = "Status/";
 pub(super) const SETTINGS: &str = "NetworkSettings";
 
 pub(super) const MESH: &str = "WorkloadCertificates";
+
+/// Release 1.0.0 skips it with a warning, and removes it once a server has answered.
+pub(super) const ANSWERED: &str = "AnsweredNodes";
 
 const FACT: &str = "Fact/";
 

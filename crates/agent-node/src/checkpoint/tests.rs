@@ -346,3 +346,20 @@ fn copy(from: &Path, to: &Path) {
         }
     }
 }
+
+#[test]
+fn the_nodes_that_have_answered_outlast_a_snapshot_and_a_restart() {
+    let dir = filled();
+    let (mut disk, saved) = open(dir.path()).unwrap();
+    let checkpoint = Checkpoint::default();
+    checkpoint.begin(&saved);
+    assert!(checkpoint.take_answered().is_empty());
+    let nodes = ["m2".to_owned()].into();
+    checkpoint.put_answered(&nodes);
+    checkpoint.replace(&[pod("web")], &[]);
+    write(&checkpoint, &mut disk);
+    drop(disk);
+    let next = Checkpoint::default();
+    next.begin(&open(dir.path()).unwrap().1);
+    assert_eq!(next.take_answered(), nodes);
+}

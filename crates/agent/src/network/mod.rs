@@ -15,6 +15,7 @@ mod manager;
 mod member;
 pub(crate) mod netd;
 mod overlap;
+mod paths;
 mod probes;
 mod refusals;
 mod sweep;

@@ -1,4 +1,5 @@
-//! Probes the other nodes, so that Services avoid the endpoints of an unreachable one long before the servers notice.
+//! Probes the other nodes, so that Services avoid the endpoints of an unreachable one long before the servers notice. The
+//! probes are also the evidence for the paths to them.
 
 use std::{
     collections::BTreeSet,
@@ -8,11 +9,11 @@ use std::{
 
 use skep_api::{Node, ObjectKey};
 use skep_net_kernel::Echoes;
-use skep_net_plan::liveness::{Liveness, ROUND};
+use skep_net_plan::liveness::{Liveness, Probe, ROUND};
 use skep_sys::Locked;
 use tokio::time::sleep;
 
-use super::{Command, Handles, Network};
+use super::{Command, Handles, Network, paths::PathFaults};
 
 /// The most nodes that an event names.
 const NAMED_MAX: usize = 5;
@@ -20,7 +21,10 @@ const NAMED_MAX: usize = 5;
 /// Runs as long as the agent.
 pub(crate) async fn probe_nodes(handles: Arc<Handles>) {
     let network = &handles.network;
-    let mut liveness = Liveness::default();
+    let mut kept = handles.checkpoint.take_answered();
+    let mut liveness = Liveness::resume(kept.clone());
+    let mut faults = PathFaults::default();
+    let mut mtu = 0;
     let mut avoided = BTreeSet::new();
     let mut socket: Option<(Ipv4Addr, Echoes)> = None;
     let mut known = network.known();
@@ -40,7 +44,16 @@ pub(crate) async fn probe_nodes(handles: Arc<Handles>) {
             }
         }
         if let Some((_, echoes)) = &socket {
-            liveness.round().into_iter().for_each(|node| echoes.send(node));
+            let probes = liveness.round();
+            if probes.iter().any(|probe| probe.with_large) {
+                mtu = network.dataplane.pod_mtu().await.unwrap_or(mtu);
+            }
+            probes.into_iter().for_each(|probe| send(echoes, probe, mtu));
+        }
+        faults.set(&handles.health.evidence, liveness.faults(), mtu);
+        if kept != *liveness.answered() {
+            kept.clone_from(liveness.answered());
+            handles.checkpoint.put_answered(&kept);
         }
         *handles.silent.locked() = liveness.silent();
         let unreachable = liveness.unreachable();
@@ -54,6 +67,14 @@ pub(crate) async fn probe_nodes(handles: Arc<Handles>) {
             Some((_, echoes)) => listen(echoes, &mut liveness).await,
             None => sleep(ROUND).await,
         }
+    }
+}
+
+/// `mtu` is 0 until the node is prepared.
+fn send(echoes: &Echoes, probe: Probe, mtu: u32) {
+    echoes.send(probe.to, probe.sequence, 0);
+    if probe.with_large && mtu > 0 {
+        echoes.send(probe.to, probe.sequence, mtu as usize);
     }
 }
 
@@ -71,7 +92,12 @@ fn addresses(network: &Network, nodes: &BTreeSet<String>) -> BTreeSet<IpAddr> {
 async fn listen(echoes: &Echoes, liveness: &mut Liveness) {
     let replies = async {
         loop {
-            liveness.on_reply(echoes.reply().await);
+            let reply = echoes.reply().await;
+            if reply.is_large {
+                liveness.on_large_reply(reply.from);
+            } else {
+                liveness.on_reply(reply.from, reply.sequence);
+            }
         }
     };
     // The replies are polled first, so a process that was held up reads them before it judges.

@@ -4,6 +4,7 @@
 
 mod arp;
 mod differences;
+mod echoes;
 mod gate;
 mod links;
 mod matrix;
