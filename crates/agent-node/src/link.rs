@@ -12,6 +12,7 @@ use skep_grpc::pod_tokens_client::PodTokensClient;
 use skep_proto::{IssuedToken, PodTokenRequest};
 use skep_sys::Locked;
 use tokio::sync::{Notify, watch};
+use tokio_util::sync::CancellationToken;
 use tonic::{
     Request, Status,
     metadata::{Ascii, MetadataValue},
@@ -26,6 +27,8 @@ const TOKEN_TIMEOUT: Duration = Duration::from_secs(5);
 pub struct Link {
     state: Mutex<LinkState>,
     upstream: watch::Sender<Upstream>,
+    /// The connection of the present session, and the signal of its end.
+    session: Mutex<Option<(Connection, CancellationToken)>>,
     suspected: Notify,
     /// The addresses of the nodes that have stopped answering probes.
     unreachable: watch::Sender<BTreeSet<IpAddr>>,
@@ -95,6 +98,7 @@ impl Link {
         Self {
             state,
             upstream: watch::Sender::default(),
+            session: Mutex::default(),
             suspected: Notify::new(),
             unreachable: watch::Sender::default(),
         }
@@ -102,6 +106,7 @@ impl Link {
 
     /// Records a connection.
     pub fn up(&self, server: &str, connection: Connection) {
+        *self.session.locked() = Some((connection.clone(), CancellationToken::new()));
         self.upstream
             .send_modify(|upstream| upstream.connection = Some(connection));
         self.set(|_| LinkState::Up(server.to_owned()));
@@ -109,6 +114,9 @@ impl Link {
 
     /// Records that the session ended or an attempt failed.
     pub fn down(&self, now: Time, why: &str, answer: ServerResponse) {
+        if let Some((_, ended)) = self.session.locked().take() {
+            ended.cancel();
+        }
         self.upstream
             .send_if_modified(|upstream| upstream.connection.take().is_some());
         self.set(|state| LinkState::CutOff {
@@ -161,6 +169,12 @@ impl Link {
             self.upstream
                 .send_modify(|upstream| upstream.ca_bundle = pem.into());
         }
+    }
+
+    /// The connection of the present session, and a token that is cancelled at its end. A stream on that connection would
+    /// otherwise notice a lost server only when the connection's pings time out.
+    pub fn session(&self) -> Option<(Connection, CancellationToken)> {
+        self.session.locked().clone()
     }
 
     /// Follows the changes of the upstream server.

@@ -2,6 +2,7 @@
 
 use std::{
     fs,
+    net::{IpAddr, SocketAddr},
     sync::{Mutex, MutexGuard},
 };
 
@@ -69,6 +70,22 @@ impl Servers {
     pub(crate) fn advance(&self) {
         let mut list = self.lock();
         list.next = (list.next + 1) % list.all.len().max(1);
+    }
+
+    /// Makes a server on the machine with this address the current one, unless that is the server `except`. The machine's pods then
+    /// keep their connections to the API when another machine fails.
+    pub(crate) fn prefer(&self, machine: IpAddr, except: Option<&str>) {
+        let is_own = |server: &str| {
+            server
+                .parse()
+                .is_ok_and(|server: SocketAddr| server.ip() == machine)
+        };
+        let mut list = self.lock();
+        if !except.is_some_and(is_own)
+            && let Some(own) = list.all.iter().position(|server| is_own(server))
+        {
+            list.next = own;
+        }
     }
 
     /// Replaces the learned servers. The configured ones are kept as a fallback.
@@ -191,5 +208,23 @@ mod tests {
         servers.learn(&strings(&["b:1", "a:1", "c:1", "d:1"]));
         assert_eq!(servers.current().as_deref(), Some("a:1"));
         assert_eq!(servers.len(), 4);
+    }
+
+    #[test]
+    fn the_machines_own_server_comes_first_unless_it_has_just_failed() {
+        let dir = tempfile::tempdir().unwrap();
+        let all = ["10.0.0.1:7443", "10.0.0.2:7443", "10.0.0.3:7443"];
+        let servers = servers(&all, &dir);
+        for (last, own) in (1..).zip(all) {
+            let machine = IpAddr::from([10, 0, 0, last]);
+            servers.prefer(machine, None);
+            assert_eq!(servers.current().unwrap(), own);
+            servers.advance();
+            servers.prefer(machine, Some(own));
+            let other = servers.current().unwrap();
+            assert_ne!(other, own);
+            servers.prefer(machine, Some(&other));
+            assert_eq!(servers.current().unwrap(), own);
+        }
     }
 }

@@ -1,6 +1,7 @@
 //! The endpoint of the service `kubernetes`: relays pods' TCP connections to the server over the agent's connection.
 //!
-//! TLS ends at the server, so a pod authenticates as itself and gains nothing from the node's credentials.
+//! TLS ends at the server, so a pod authenticates as itself and gains nothing from the node's credentials. A
+//! connection is closed with the agent's session, so that its client dials again, and reaches the next server.
 
 use std::{
     collections::BTreeMap,
@@ -11,7 +12,7 @@ use std::{
 };
 
 use futures::{StreamExt, stream};
-use skep_agent_node::{Connection, link::Upstream};
+use skep_agent_node::{Connection, Link};
 use skep_api::{Exposure, Service};
 use skep_grpc::node_client::NodeClient;
 use skep_net_kernel::NodeNetwork;
@@ -19,7 +20,7 @@ use skep_proto::ApiChunk;
 use tokio::{
     io::AsyncWriteExt,
     net::{TcpListener, TcpStream},
-    sync::{Semaphore, watch},
+    sync::Semaphore,
     task::JoinSet,
 };
 use tokio_util::{io::ReaderStream, task::AbortOnDropHandle};
@@ -49,7 +50,7 @@ impl ApiProxy {
     pub(super) async fn start(
         network: &Arc<Network>,
         node: &NodeNetwork,
-        upstream: watch::Receiver<Upstream>,
+        link: &Arc<Link>,
     ) -> io::Result<Option<Self>> {
         let listen = |port| network.dataplane.listen(SocketAddr::new(node.gateway(), port));
         let listener = match listen(Service::API_TARGET_PORT).await {
@@ -65,18 +66,13 @@ impl ApiProxy {
                 listener,
                 network.clone(),
                 node.clone(),
-                upstream,
+                Arc::clone(link),
             ))),
         }))
     }
 }
 
-async fn accept(
-    listener: TcpListener,
-    network: Arc<Network>,
-    node: NodeNetwork,
-    upstream: watch::Receiver<Upstream>,
-) {
+async fn accept(listener: TcpListener, network: Arc<Network>, node: NodeNetwork, link: Arc<Link>) {
     let mut relays = JoinSet::new();
     let mut quotas = BTreeMap::<Option<IpAddr>, Arc<Semaphore>>::new();
     loop {
@@ -89,7 +85,7 @@ async fn accept(
             || peer.ip() == node.address
             || network.planner().is_in_own_block(peer.ip());
         let is_admitted = is_local || is_announced(&network);
-        let Some(connection) = upstream.borrow().connection.clone().filter(|_| is_admitted) else {
+        let Some((connection, session_ended)) = link.session().filter(|_| is_admitted) else {
             continue;
         };
         while relays.try_join_next().is_some() {}
@@ -107,7 +103,8 @@ async fn accept(
             continue;
         };
         relays.spawn(async move {
-            if let Err(error) = relay(stream, peer, connection).await {
+            let relayed = session_ended.run_until_cancelled(relay(stream, peer, connection));
+            if let Some(Err(error)) = relayed.await {
                 tracing::debug!(%peer, %error, "a connection to the API broke");
             }
             drop(permit);
@@ -142,4 +139,52 @@ async fn relay(stream: TcpStream, peer: SocketAddr, connection: Connection) -> i
         writer.write_all(&chunk.data).await?;
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use skep_agent_node::{
+        config::AgentConfig,
+        link::{Bearer, ServerResponse},
+    };
+    use skep_api::{PrimaryFamily, Time};
+    use skep_net_kernel::Memory;
+    use tokio::{io::AsyncReadExt, time::timeout};
+    use tonic::{service::interceptor::InterceptedService, transport::Endpoint};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_connection_to_a_silent_server_is_closed_with_the_session() {
+        let server = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let endpoint = Endpoint::from_shared(format!("http://{}", server.local_addr().unwrap())).unwrap();
+        let link = Arc::new(Link::new(Time::from_secs(0)));
+        link.up(
+            "silent",
+            InterceptedService::new(endpoint.connect_lazy(), Bearer(None)),
+        );
+        let block: skep_api::Cidr = "127.0.0.0/24".parse().unwrap();
+        let node = NodeNetwork {
+            owner: String::new(),
+            cluster: block,
+            pods: block,
+            additional: Vec::new(),
+            services: block,
+            address: block.address,
+            vxlan: true,
+            mtu_max: None,
+            resolver: None,
+            ipv6: None,
+            primary: PrimaryFamily::default(),
+        };
+        let (network, _commands) = Network::new(&AgentConfig::default(), Arc::new(Memory::default()));
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let mut pod = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        tokio::spawn(accept(listener, Arc::new(network), node, Arc::clone(&link)));
+
+        let _relayed = server.accept().await.unwrap();
+        link.down(Time::from_secs(1), "it does not answer", ServerResponse::None);
+        let read = timeout(Duration::from_secs(30), pod.read(&mut [0])).await;
+        assert_eq!(read.unwrap().unwrap(), 0);
+    }
 }

@@ -146,6 +146,7 @@ impl Session {
     /// Runs for ever.
     pub(crate) async fn run(mut self) {
         let mut reconnect = Reconnect::default();
+        self.dialer.prefer(self.handles.machine.address(), None);
         loop {
             let error = match self.once().await {
                 Ok(()) => return,
@@ -174,6 +175,9 @@ impl Session {
                 membership.session_failed();
             }
             self.dialer.advance();
+            if reconnect.is_first_failure() {
+                self.dialer.prefer(self.handles.machine.address(), Some(&server));
+            }
             if reconnect.has_tried_all() && self.search().await {
                 continue;
             }

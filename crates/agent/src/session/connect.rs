@@ -149,6 +149,13 @@ impl Dialer {
         }
     }
 
+    /// The server on the machine with this address is dialled next, unless that is `except`.
+    pub(super) fn prefer(&self, machine: Option<IpAddr>, except: Option<&str>) {
+        if let (Transport::Tls(_, membership), Some(machine)) = (&self.transport, machine) {
+            membership.servers().prefer(machine, except);
+        }
+    }
+
     /// A channel, once it stands; over TCP with its local and its remote address.
     pub(super) async fn dial(&self) -> Result<(Connection, Option<(IpAddr, IpAddr)>), DialError> {
         let ends = ConnectionAddresses::default();

@@ -59,6 +59,11 @@ impl Reconnect {
         }
     }
 
+    /// True if nothing else has failed since the start, or since a session that went well.
+    pub(super) fn is_first_failure(&self) -> bool {
+        self.failures == 1
+    }
+
     /// True if the last failure has completed a round of all servers.
     pub(super) fn has_tried_all(&self) -> bool {
         self.failures.is_multiple_of(self.targets)

@@ -77,7 +77,7 @@ impl NetworkManager {
             .as_ref()
             .is_none_or(|proxy| proxy.address.ip() != node.gateway())
         {
-            match ApiProxy::start(network, node, self.handles.link.upstream()).await {
+            match ApiProxy::start(network, node, &self.handles.link).await {
                 Ok(proxy) => self.api_proxy = proxy,
                 Err(error) => tracing::warn!(%error, "cannot listen for pods' connections to the API"),
             }
