@@ -2,7 +2,7 @@
 //!
 //! [`DnsClient`], [`MeshPod`], [`AttachedPod`] and [`Certificate`] are also handed from one release to another: a new field needs a default.
 
-use std::{net::IpAddr, time::Duration};
+use std::{collections::BTreeSet, net::IpAddr, time::Duration};
 
 use serde::{Deserialize, Serialize};
 use skep_api::{AddressPool, Kind, Object, ObjectKey, Service};
@@ -47,6 +47,8 @@ pub enum NetdCommand {
     /// The node's state.
     #[serde(rename = "Standing")]
     NodeReadiness(NodeReadiness),
+    /// The names of the nodes that have stopped answering the agent's probes.
+    Unreachable(BTreeSet<String>),
     /// The node's own credentials, which sign its heartbeats.
     Credentials(Certificate),
     /// Replaces the certificates of the proxies for mutual TLS.
@@ -185,8 +187,8 @@ pub enum Report {
     Identities(Vec<String>),
     /// All addresses that the node announces.
     Announced(Vec<IpAddr>),
-    /// The second interfaces of the pod with this uid and process have changed.
-    Attached(String, Process, AttachmentState),
+    /// The second interfaces of the pod with this uid and process have changed. The last field says why one that is set up does not work.
+    Attached(String, Process, AttachmentState, Option<String>),
     /// The counted traffic of a pod: uid and flows.
     Flows(#[serde(with = "protobuf")] Box<PodUsage>),
     /// Something for the cluster's events.

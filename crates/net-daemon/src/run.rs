@@ -264,6 +264,7 @@ impl Services {
                 readiness.is_ready = readiness.is_ready.or(state.readiness.is_ready);
                 state.readiness = readiness;
             }),
+            NetdCommand::Unreachable(nodes) => self.balancer.set_unreachable(nodes),
             NetdCommand::Credentials(credentials) => self.balancer.set_credentials(&credentials),
             NetdCommand::Certificates(certificates) => self.mesh.set_certificates(certificates),
             NetdCommand::Begin => {}

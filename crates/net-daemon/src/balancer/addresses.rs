@@ -30,6 +30,12 @@ const CONFLICT_AFTER: Duration = Duration::from_secs(5);
 /// The interval at which the same conflict is reported, and the address taken back.
 const CONFLICT_EVERY: Duration = Duration::from_secs(60);
 
+/// The interval of announcements while an isolated node claims the address too. It receives no heartbeats, but may receive ARP.
+const INSIST_EVERY: Duration = Duration::from_secs(2);
+
+/// An isolated node leaves requests for so long to a machine that has announced the address.
+const YIELD_FOR: Duration = Duration::from_secs(5);
+
 /// Another machine answers for an address too.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Conflict {
@@ -56,6 +62,8 @@ pub(super) struct Addresses {
     received: u64,
     last_received: Instant,
     has_warned: bool,
+    /// The node hears no other node, and may be unable to receive: it takes no address back from another machine.
+    pub(super) is_isolated: bool,
 }
 
 struct Announced {
@@ -63,6 +71,14 @@ struct Announced {
     repeats: u32,
     next: Instant,
     conflict: Option<Instant>,
+    /// When another machine last announced it to this isolated node.
+    yielded: Option<Instant>,
+}
+
+impl Announced {
+    fn is_yielded(&self) -> bool {
+        self.yielded.is_some_and(|since| since.elapsed() < YIELD_FOR)
+    }
 }
 
 impl Addresses {
@@ -75,6 +91,7 @@ impl Addresses {
             received: 0,
             last_received: Instant::now(),
             has_warned: false,
+            is_isolated: false,
         }
     }
 
@@ -156,6 +173,7 @@ impl Addresses {
             repeats: 0,
             next: now,
             conflict: None,
+            yielded: None,
         };
         self.announced.insert(address, announced);
         self.repeat();
@@ -168,11 +186,20 @@ impl Addresses {
         }
     }
 
+    /// Repeats the announcements of those of these addresses that this node has, soon.
+    pub(super) fn insist(&mut self, addresses: &[IpAddr]) {
+        for address in addresses {
+            if let Some(announced) = self.announced.get_mut(address) {
+                announced.next = announced.next.min(Instant::now() + INSIST_EVERY);
+            }
+        }
+    }
+
     /// Sends the gratuitous announcements that are due.
     pub(super) fn repeat(&mut self) {
         let now = Instant::now();
         for (address, announced) in &mut self.announced {
-            if announced.next > now {
+            if announced.next > now || self.is_isolated && announced.repeats >= QUICK {
                 continue;
             }
             announced.repeats += 1;
@@ -204,7 +231,10 @@ impl Addresses {
                 continue;
             };
             if packet.operation == Operation::Request
-                && self.announced.contains_key(&packet.to)
+                && self
+                    .announced
+                    .get(&packet.to)
+                    .is_some_and(|announced| !announced.is_yielded())
                 && self.watched.get(&packet.to) == Some(&index)
                 && let Some(arp) = self.sockets.get(&index)
             {
@@ -228,6 +258,10 @@ impl Addresses {
     /// The conflict that a packet shows, if it is to be reported; the address is taken back.
     fn conflict(&mut self, packet: &Packet) -> Option<Conflict> {
         let announced = self.announced.get_mut(&packet.from)?;
+        // Of two isolated nodes that begin together, neither yields.
+        if self.is_isolated && announced.repeats >= QUICK && announced.since.elapsed() >= INSIST_EVERY {
+            announced.yielded = Some(Instant::now());
+        }
         let is_reported = announced
             .conflict
             .is_some_and(|last| last.elapsed() < CONFLICT_EVERY);

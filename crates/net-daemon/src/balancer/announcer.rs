@@ -8,7 +8,7 @@ use std::{
 
 use skep_api::{ObjectKey, Service};
 use skep_net_kernel::arp::connected_subnets;
-use skep_net_plan::balancer::{Election, Eligibility, INTERVAL, watches};
+use skep_net_plan::balancer::{Election, Eligibility, Heartbeat, INTERVAL, watches};
 use skep_sys::Locked;
 use tokio::{
     sync::watch,
@@ -71,14 +71,23 @@ impl<'a> Announcer<'a> {
                 }
                 _ = tick.tick(), if self.election.is_candidate() => self.tick(),
                 () = reached(due) => {}
-                (from, heartbeat) = self.heartbeats.next() => {
-                    if self.election.on_heartbeat(&from, &heartbeat, Instant::now().into_std()) {
-                        self.send_heartbeats();
-                    }
-                }
+                (from, heartbeat) = self.heartbeats.next() => self.on_heartbeat(&from, &heartbeat),
                 conflict = self.addresses.answer() => self.report(&conflict),
             }
             self.settle();
+        }
+    }
+
+    fn on_heartbeat(&mut self, from: &str, heartbeat: &Heartbeat) {
+        if self
+            .election
+            .on_heartbeat(from, heartbeat, Instant::now().into_std())
+        {
+            self.send_heartbeats();
+        }
+        if heartbeat.is_isolated {
+            self.heartbeats.acknowledge(from);
+            self.addresses.insist(&heartbeat.addresses);
         }
     }
 
@@ -149,6 +158,9 @@ impl<'a> Announcer<'a> {
         let eligibility = self.eligibility();
         self.election
             .set_eligibility(eligibility, Instant::now().into_std());
+        self.election
+            .set_unreachable(&self.balancer.unreachable.locked(), Instant::now().into_std());
+        self.addresses.is_isolated = self.election.is_isolated();
         self.addresses.repeat();
         self.send_heartbeats();
     }

@@ -120,6 +120,26 @@ impl<'a> Heartbeats<'a> {
         }
     }
 
+    /// Sends a node a heartbeat without addresses: if it arrives, that node is not isolated.
+    pub(super) fn acknowledge(&mut self, node: &str) {
+        self.number += 1;
+        let heartbeat = Heartbeat {
+            run: self.run,
+            number: self.number,
+            is_stale: self.is_stale,
+            is_off_link: false,
+            is_isolated: false,
+            is_release: false,
+            addresses: Vec::new(),
+        };
+        if let Some((socket, _)) = &self.socket
+            && let Some((address, _)) = self.peers.iter().find(|(_, name)| *name == node)
+            && let Some(signed) = self.tls.sign(&heartbeat.encode())
+        {
+            drop(socket.try_send_to(&signed, (*address, Self::PORT).into()));
+        }
+    }
+
     /// Sends the watchers of these addresses a heartbeat that claims or releases them. A heartbeat that cannot be sent is
     /// lost: the next heartbeat follows.
     pub(super) fn send(&mut self, election: &Election, addresses: &[IpAddr], is_release: bool) {
@@ -141,7 +161,8 @@ impl<'a> Heartbeats<'a> {
                 run: self.run,
                 number: self.number,
                 is_stale: self.is_stale,
-                is_off_link: election.is_off_link(addresses[0]),
+                is_off_link: election.is_off_link(addresses[0]) || election.is_isolated(),
+                is_isolated: election.is_isolated(),
                 is_release,
                 addresses: addresses.to_vec(),
             };

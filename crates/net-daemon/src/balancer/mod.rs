@@ -9,6 +9,7 @@ mod health;
 mod heartbeats;
 
 use std::{
+    collections::BTreeSet,
     net::{IpAddr, Ipv4Addr},
     sync::{Arc, Mutex},
     time::Duration,
@@ -30,6 +31,7 @@ pub(crate) struct Balancer {
     /// Empty on a machine without certificates, which is a cluster of its own.
     tls: Tls,
     announced: Mutex<Vec<IpAddr>>,
+    unreachable: Mutex<BTreeSet<String>>,
 }
 
 impl Balancer {
@@ -38,6 +40,7 @@ impl Balancer {
             node,
             tls: Tls::default(),
             announced: Mutex::default(),
+            unreachable: Mutex::default(),
         }
     }
 
@@ -55,6 +58,10 @@ impl Balancer {
         if let Err(error) = replace() {
             tracing::warn!(%error, "cannot use the node's credentials for heartbeats");
         }
+    }
+
+    pub(crate) fn set_unreachable(&self, nodes: BTreeSet<String>) {
+        *self.unreachable.locked() = nodes;
     }
 
     pub(crate) fn announced(&self) -> Vec<IpAddr> {

@@ -6,6 +6,10 @@
 //! A move cuts connections, so a node keeps its address when a preferred one returns. Only a stale node is relieved, or one
 //! that is off-link: it has no interface with a carrier in the address's subnet. Such a node still announces an address that no
 //! other one does, since a router may lead there. A node of an earlier release counts as on-link, so an off-link one yields to it.
+//!
+//! A node that hears nobody is isolated, and counts as off-link. If it is the last one running, it keeps its addresses. If it can only
+//! send, the others hear that it is isolated, and take them. They answer each such heartbeat, which ends the isolation of a node that
+//! does hear.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -30,6 +34,9 @@ const OFF_LINK_DELAY: Duration = Duration::from_millis(600);
 /// For how long a stale node announces an address before one that has a server relieves it: it may be about to reconnect.
 const RELIEF: Duration = Duration::from_secs(10);
 
+/// A node whose probes all fail is isolated once it has had no heartbeat for so long.
+const ISOLATION: Duration = Duration::from_secs(3);
+
 /// Whether a node can announce addresses.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Eligibility {
@@ -50,6 +57,9 @@ pub struct Election {
     node: String,
     eligibility: Eligibility,
     contests: BTreeMap<IpAddr, AddressElection>,
+    /// When the last heartbeat arrived, or this node began to listen.
+    last_heard: Option<Instant>,
+    is_isolated: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -73,6 +83,8 @@ impl Election {
             node: node.to_owned(),
             eligibility: Eligibility::NotReady,
             contests: BTreeMap::new(),
+            last_heard: None,
+            is_isolated: false,
         }
     }
 
@@ -124,6 +136,24 @@ impl Election {
             .is_some_and(|contest| contest.is_off_link)
     }
 
+    /// Notes the nodes that do not answer this node's probes. To be called before each round of heartbeats.
+    pub fn set_unreachable(&mut self, nodes: &BTreeSet<String>, now: Instant) {
+        let is_quiet = now >= *self.last_heard.get_or_insert(now) + ISOLATION;
+        let reaches_none = {
+            let mut others = self
+                .watched()
+                .flat_map(|(address, _)| self.others(address))
+                .peekable();
+            others.peek().is_some() && others.all(|other| nodes.contains(&other.node))
+        };
+        self.is_isolated = is_quiet && reaches_none;
+    }
+
+    /// True if no other candidate answers probes or sends heartbeats.
+    pub fn is_isolated(&self) -> bool {
+        self.is_isolated
+    }
+
     /// Handles a heartbeat of another node. True if that node needs a heartbeat of this one at once.
     pub fn on_heartbeat(&mut self, from: &str, heartbeat: &Heartbeat, now: Instant) -> bool {
         let mut contradicts = false;
@@ -147,6 +177,8 @@ impl Election {
                 contest.yield_to(from, precedes && heartbeat.is_stale && !own.is_stale, now);
             }
         }
+        self.last_heard = Some(now);
+        self.is_isolated = false;
         contradicts
     }
 
@@ -207,7 +239,7 @@ impl Election {
     fn rank(&self, address: IpAddr) -> Rank {
         Rank::of(&self.node, address)
             .stale(self.eligibility == Eligibility::Stale)
-            .off_link(self.is_off_link(address))
+            .off_link(self.is_off_link(address) || self.is_isolated)
     }
 }
 

@@ -9,6 +9,7 @@ const LONG: u8 = 2;
 const IS_STALE: u8 = 1;
 const IS_RELEASE: u8 = 2;
 const IS_OFF_LINK: u8 = 4;
+const IS_ISOLATED: u8 = 8;
 
 /// A message to the nodes that watch an address; who sends it is known from its signature.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,6 +22,8 @@ pub struct Heartbeat {
     pub is_stale: bool,
     /// The sender has no interface with a carrier in the addresses' subnets. Earlier releases neither set nor read this flag.
     pub is_off_link: bool,
+    /// The sender hears no other node, and asks for a heartbeat. It sets `is_off_link` too, which is all that release 1.0.0 reads.
+    pub is_isolated: bool,
     /// The sender does not announce the addresses any more.
     pub is_release: bool,
     /// Addresses that the sender announces, or has announced.
@@ -43,7 +46,8 @@ impl Heartbeat {
     pub fn encode(&self) -> Vec<u8> {
         let flags = (u8::from(self.is_stale) * IS_STALE)
             | (u8::from(self.is_release) * IS_RELEASE)
-            | (u8::from(self.is_off_link) * IS_OFF_LINK);
+            | (u8::from(self.is_off_link) * IS_OFF_LINK)
+            | (u8::from(self.is_isolated) * IS_ISOLATED);
         let is_short = self.addresses.iter().all(IpAddr::is_ipv4);
         let mut bytes = vec![if is_short { SHORT } else { LONG }, flags];
         bytes.extend(self.run.to_be_bytes());
@@ -79,6 +83,7 @@ impl Heartbeat {
             number: u64::from_be_bytes(*number),
             is_stale: flags & IS_STALE != 0,
             is_off_link: flags & IS_OFF_LINK != 0,
+            is_isolated: flags & IS_ISOLATED != 0,
             is_release: flags & IS_RELEASE != 0,
             addresses,
         })
@@ -96,6 +101,7 @@ mod tests {
             number: u64::MAX,
             is_stale: true,
             is_off_link: true,
+            is_isolated: true,
             is_release: false,
             addresses: vec![[192, 168, 0, 200].into(), [192, 168, 0, 201].into()],
         };
@@ -118,6 +124,7 @@ mod tests {
                 number: 2,
                 is_stale: false,
                 is_off_link: false,
+                is_isolated: false,
                 is_release: true,
                 addresses: addresses.to_vec(),
             };

@@ -56,6 +56,7 @@ mod tests {
                 number,
                 is_stale: false,
                 is_off_link: false,
+                is_isolated: false,
                 is_release: false,
                 addresses: Vec::new(),
             };

@@ -1,5 +1,6 @@
 //! The election for the addresses of load balancers while nodes come, go and are cut off.
 
+mod isolation;
 mod links;
 
 use std::{
@@ -28,6 +29,8 @@ struct Lan {
     nodes: BTreeMap<String, Node>,
     /// Nodes that neither send nor receive.
     cut: BTreeSet<String>,
+    /// Nodes that send, but do not receive.
+    deaf: BTreeSet<String>,
     /// Nodes of a release that does not read `is_off_link`.
     earlier: BTreeSet<String>,
     begin: Instant,
@@ -53,6 +56,7 @@ impl Lan {
             facts,
             nodes: BTreeMap::new(),
             cut: BTreeSet::new(),
+            deaf: BTreeSet::new(),
             earlier: BTreeSet::new(),
             begin,
             now: begin,
@@ -130,13 +134,16 @@ impl Lan {
     }
 
     fn send(&mut self, from: &str, is_release: bool, addresses: &[IpAddr]) {
+        let is_isolated = self.nodes[from].election.is_isolated();
         let heartbeat = Heartbeat {
             run: 0,
             number: 0,
             is_stale: self.nodes[from].election.eligibility() == Eligibility::Stale,
-            is_off_link: addresses
-                .iter()
-                .any(|address| self.nodes[from].election.is_off_link(*address)),
+            is_isolated,
+            is_off_link: is_isolated
+                || addresses
+                    .iter()
+                    .any(|address| self.nodes[from].election.is_off_link(*address)),
             is_release,
             addresses: addresses.to_vec(),
         };
@@ -144,7 +151,7 @@ impl Lan {
         let others = addresses.iter().flat_map(|address| election.others(*address));
         let to: BTreeSet<String> = others.map(|candidate| candidate.node.clone()).collect();
         for to in to {
-            if self.cut.contains(from) || self.cut.contains(&to) {
+            if self.cut.contains(from) || self.cut.contains(&to) || self.deaf.contains(&to) {
                 continue;
             }
             let Some(node) = self.nodes.get_mut(&to) else {
@@ -154,6 +161,11 @@ impl Lan {
             received.is_off_link &= !self.earlier.contains(&to);
             if node.election.on_heartbeat(from, &received, self.now) {
                 node.next_heartbeat = self.now;
+            }
+            if is_isolated && !self.deaf.contains(from) {
+                received.addresses.clear();
+                let sender = self.nodes.get_mut(from).unwrap();
+                sender.election.on_heartbeat(&to, &received, self.now);
             }
         }
     }

@@ -175,7 +175,11 @@ impl NetworkManager {
                 self.members.insert(member.pod.metadata.uid.clone(), member);
                 self.waiting.push(reply);
             }
-            Command::Avoid(nodes) => self.handles.network.change().avoid(nodes),
+            Command::Avoid(nodes) => {
+                let mut planner = self.handles.network.change();
+                self.handles.network.netd.set_unreachable(&nodes);
+                planner.avoid(nodes);
+            }
             Command::Repair(member) => self.cut_off.push(member),
             Command::Resolved {
                 uid,

@@ -8,7 +8,12 @@ mod certificates;
 mod process;
 mod supervisor;
 
-use std::{collections::BTreeMap, net::IpAddr, sync::Mutex, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+    sync::Mutex,
+    time::Duration,
+};
 
 use skep_agent_node::config::AgentConfig;
 use skep_api::{
@@ -121,6 +126,11 @@ impl Netd {
                 self.wake.notify_one();
             }
         }
+    }
+
+    /// Passes on the nodes that do not answer probes. To be called while the planner is locked.
+    pub(super) fn set_unreachable(&self, nodes: &BTreeSet<String>) {
+        self.send(&NetdCommand::Unreachable(nodes.clone()));
     }
 
     /// Sets the node's address in the pod CIDR; required before any proxy starts.
@@ -293,6 +303,7 @@ impl State {
     }
 
     fn send_facts(&self, planner: &Planner) {
+        self.send(&NetdCommand::Unreachable(planner.avoided().clone()));
         self.send(&NetdCommand::Snapshot(planner.settings().clone()));
         let commands = planner.facts().objects().filter_map(NetdCommand::for_change);
         commands.for_each(|command| self.send(&command));
