@@ -35,7 +35,7 @@ const FILTER: [SockFilter; 7] = {
     ]
 };
 
-/// Broadcasts messages to the DHCP servers of one interface, and receives their replies.
+/// Sends messages to the DHCP servers of one interface, and receives their replies.
 #[derive(Debug)]
 pub struct DhcpSocket {
     socket: UdpSocket,
@@ -50,31 +50,39 @@ impl DhcpSocket {
         })
     }
 
-    /// Sends a message from this address, which is unspecified before the first lease.
-    pub async fn send(&self, from: Ipv4Addr, message: &[u8]) -> io::Result<()> {
+    /// The source of its frames.
+    pub fn mac(&self) -> Mac {
+        self.mac
+    }
+
+    /// Sends a message from this address, which is unspecified before the first lease. `to` is a server and the next hop to it;
+    /// `None` broadcasts.
+    pub async fn send(&self, from: Ipv4Addr, to: Option<(Ipv4Addr, Mac)>, message: &[u8]) -> io::Result<()> {
         const TTL: u8 = 64;
+        let (server, next_hop) = to.unwrap_or((Ipv4Addr::BROADCAST, [0xff; 6]));
         let length = |headers: usize| ((headers + message.len()) as u16).to_be_bytes();
         let mut ip = [
             &[0x45, 0][..],
             &length(IP_HEADER + UDP_HEADER),
             &[0, 0, 0, 0, TTL, UDP, 0, 0],
             &from.octets(),
-            &[0xff; 4],
+            &server.octets(),
         ]
         .concat();
         let sum = checksum(&ip);
         ip[10..12].copy_from_slice(&sum.to_be_bytes());
         // The checksum of UDP is optional.
         let udp = [[0, CLIENT_PORT], [0, SERVER_PORT], length(UDP_HEADER), [0, 0]].concat();
-        let frame = [&[0xff; 6][..], &self.mac, &[0x08, 0], &ip, &udp, message].concat();
+        let frame = [&next_hop[..], &self.mac, &[0x08, 0], &ip, &udp, message].concat();
         self.socket.send(&frame).await.map(drop)
     }
 
-    /// The next message to any client; empty for a truncated frame.
-    pub async fn receive(&self) -> io::Result<Vec<u8>> {
+    /// The next message to any client, which is empty for a truncated frame, and the frame's source.
+    pub async fn receive(&self) -> io::Result<(Vec<u8>, Mac)> {
         let mut frame = vec![0; FRAME_BYTES_MAX];
         let length = self.socket.recv(&mut frame).await?;
         let start = ETHERNET_HEADER + usize::from(frame[ETHERNET_HEADER] & 0xf) * 4 + UDP_HEADER;
-        Ok(frame.get(start..length).unwrap_or_default().to_vec())
+        let source = std::array::from_fn(|index| frame[6 + index]);
+        Ok((frame.get(start..length).unwrap_or_default().to_vec(), source))
     }
 }

@@ -46,11 +46,8 @@ pub(super) async fn announce(device: &Arc<SecondInterface>, address: IpAddr) -> 
 
 async fn probe(socket: Option<Arp>, address: IpAddr) -> Result<(), Error> {
     let Some(socket) = socket else { return Ok(()) };
-    let mac = socket.ethernet.mac;
     for _ in 0..PROBES {
-        socket
-            .send_when_ready(&Packet::request(mac, source(mac, address), address))
-            .await;
+        ask(&socket, address).await;
         if let Ok(owner) = timeout(PROBE_TIMEOUT, owner(&socket, address)).await {
             return Err(Error::InUse(address, HardwareAddress(owner?)));
         }
@@ -58,7 +55,16 @@ async fn probe(socket: Option<Arp>, address: IpAddr) -> Result<(), Error> {
     Ok(())
 }
 
-async fn owner(socket: &Arp, address: IpAddr) -> io::Result<Mac> {
+/// Sends one probe.
+pub(super) async fn ask(socket: &Arp, address: IpAddr) {
+    let mac = socket.ethernet.mac;
+    socket
+        .send_when_ready(&Packet::request(mac, source(mac, address), address))
+        .await;
+}
+
+/// Waits until another device uses the address.
+pub(super) async fn owner(socket: &Arp, address: IpAddr) -> io::Result<Mac> {
     loop {
         let packet = socket.next().await?;
         if packet.from == address {

@@ -1,11 +1,6 @@
-//! The life of one second interface: creates or adopts it, renews its lease, and starts over after a failure.
+//! The life of one second interface: creates or adopts it, renews its lease, watches it, and starts over after a failure.
 
-use std::{
-    convert::Infallible,
-    net::{IpAddr, Ipv4Addr},
-    sync::Arc,
-    time::Duration,
-};
+use std::{convert::Infallible, net::IpAddr, sync::Arc, time::Duration};
 
 use skep_net_kernel::{SecondInterface, SecondLink};
 use skep_net_plan::{
@@ -17,21 +12,21 @@ use tokio::time::{Instant, sleep};
 
 use super::{
     conflicts,
-    dhcp::{Client, Lease},
+    dhcp::{Client, Lease, Renewal},
     error::Error,
+    monitor::{Fault, Monitor},
 };
 use crate::{
     Subject,
     node::{Node, blocking},
 };
 
-/// The interval at which an unplugged master and an expired lease are noticed.
+/// The interval at which an unplugged master, a lost carrier and an expired lease are noticed.
 const INSPECT_EVERY: Duration = Duration::from_secs(5);
 const RETRY: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(10));
-const RENEWAL_RETRY: Backoff = Backoff::new(INSPECT_EVERY, Duration::from_secs(60));
 
-/// The state of an interface, or its failure in words.
-pub(super) type Outcome = Result<InterfaceStatus, String>;
+/// The state of an interface and its [`Fault`], or why it is not set up; both in words.
+pub(super) type Outcome = Result<(InterfaceStatus, Option<String>), String>;
 
 pub(super) struct Interface<'a> {
     pub(super) node: &'a Node,
@@ -41,65 +36,79 @@ pub(super) struct Interface<'a> {
     pub(super) publish: &'a (dyn Fn(Outcome) + Sync),
 }
 
-/// The next renewal of a lease.
-struct Renewal {
-    address: Ipv4Addr,
-    at: Instant,
-    backoff: Backoff,
-}
-
 impl Interface<'_> {
     /// Never returns.
     pub(super) async fn run(&self) {
         let mut backoff = RETRY;
+        let mut last_lease = None;
         loop {
-            let Err(error) = self.maintain(&mut backoff).await;
+            let Err(error) = self.maintain(&mut backoff, &mut last_lease).await;
             (self.publish)(Err(self.describe(&with_causes(&error))));
             sleep(backoff.next_delay()).await;
         }
     }
 
-    async fn maintain(&self, backoff: &mut Backoff) -> Result<Infallible, Error> {
+    async fn maintain(
+        &self,
+        backoff: &mut Backoff,
+        last_lease: &mut Option<IpAddr>,
+    ) -> Result<Infallible, Error> {
         let mac = HardwareAddress(self.kernel(SecondInterface::create).await?);
         let mut link = self.kernel(SecondInterface::inspect).await?;
         self.keep_pod_network(link.clone()).await?;
         let mut renewal = self.set_up(&link).await?;
         backoff.reset();
+        let leased = renewal.as_ref().map(|renewal| IpAddr::from(renewal.address));
+        if let (Some(old), Some(new)) = (std::mem::replace(last_lease, leased), leased)
+            && old != new
+        {
+            let text = format!("the address has changed from {old} to {new}: reserve one at the DHCP server");
+            self.emit_event(true, "AddressChanged", &text);
+        }
+        let status = self.status(mac, leased);
+        let mut monitor = Monitor::open(self.device, status.ips.clone()).await?;
+        let mut fault = None;
         loop {
             let before = std::mem::replace(&mut link, self.kernel(SecondInterface::inspect).await?);
             if link.pod_network != before.pod_network {
                 self.keep_pod_network(link.clone()).await?;
             }
-            let leased = renewal.as_ref().map(|renewal| IpAddr::from(renewal.address));
             if let Some(address) = leased.filter(|address| !link.addresses.contains(address)) {
                 return Err(Error::Expired(address));
             }
-            let Attachment {
-                network,
-                interface,
-                addressing,
-                ..
-            } = &self.device.attachment;
-            let ips = addressing
-                .addresses
-                .iter()
-                .map(|address| address.ip)
-                .chain(leased)
-                .collect();
-            (self.publish)(Ok(InterfaceStatus {
-                name: network.clone(),
-                interface: interface.clone(),
-                ips,
-                mac,
-            }));
-            if let Some(renewal) = renewal.as_mut().filter(|renewal| renewal.at <= Instant::now()) {
+            self.emit_change(std::mem::replace(&mut fault, monitor.fault()), fault);
+            (self.publish)(Ok((
+                status.clone(),
+                fault.map(|fault| self.describe(&fault.to_string())),
+            )));
+            if let Some(renewal) = renewal.as_mut().filter(|renewal| renewal.is_due(Instant::now())) {
                 self.renew(renewal).await?;
             }
-            sleep(INSPECT_EVERY).await;
+            monitor.watch(link.has_carrier, INSPECT_EVERY).await;
         }
     }
 
-    /// The addresses that a predecessor has set stay. The end of its lease is unknown, so that is renewed at once.
+    fn status(&self, mac: HardwareAddress, leased: Option<IpAddr>) -> InterfaceStatus {
+        let attachment = &self.device.attachment;
+        let fixed = attachment.addressing.addresses.iter().map(|address| address.ip);
+        InterfaceStatus {
+            name: attachment.network.clone(),
+            interface: attachment.interface.clone(),
+            ips: fixed.chain(leased).collect(),
+            mac,
+        }
+    }
+
+    fn emit_change(&self, before: Option<Fault>, now: Option<Fault>) {
+        match now {
+            _ if now == before => {}
+            Some(fault @ Fault::NoCarrier) => self.emit_event(true, "CarrierLost", &fault.to_string()),
+            Some(fault @ Fault::Conflict(..)) => self.emit_event(true, "AddressConflict", &fault.to_string()),
+            None => self.emit_event(false, "InterfaceRecovered", "works again"),
+        }
+    }
+
+    /// The addresses that a predecessor has set stay.
     async fn set_up(&self, link: &SecondLink) -> Result<Option<Renewal>, Error> {
         let attachment = &self.device.attachment;
         if !attachment.is_dhcp {
@@ -109,18 +118,19 @@ impl Interface<'_> {
             return Ok(None);
         }
         if let (Some(IpAddr::V4(address)), true) = (link.addresses.first(), link.is_configured) {
-            return Ok(Some(Renewal::after(*address, Duration::ZERO)));
+            return Ok(Some(Renewal::adopted(*address, Instant::now())));
         }
         let client = self.client().await?;
-        let lease = client.acquire().await?;
+        let (lease, server) = client.acquire().await?;
         let claimed = self.claim(&self.addressing(&lease), lease.seconds).await;
-        // A device with the same MAC address is the pod's predecessor, whose lease this is too.
+        // A device with the same MAC address is the pod's predecessor, whose lease this is too. A server that goes by the MAC
+        // address alone offers an interface without one of its own the node's lease, which must stay.
         if matches!(claimed, Err(Error::InUse(_, owner)) if owner != attachment.mac)
-            || matches!(claimed, Err(Error::OfNode(_)))
+            || matches!(claimed, Err(Error::OfNode(_))) && attachment.link.kind.has_own_mac()
         {
             client.decline(&lease).await?;
         }
-        claimed.map(|()| Some(Renewal::after(lease.address, lease.renew_after)))
+        claimed.map(|()| Some(Renewal::of(&lease, server, Instant::now())))
     }
 
     async fn claim(&self, addressing: &Addressing, seconds: u32) -> Result<(), Error> {
@@ -162,9 +172,15 @@ impl Interface<'_> {
 
     /// Without an answer the address stays, until the kernel removes it at the end of the lease.
     async fn renew(&self, renewal: &mut Renewal) -> Result<(), Error> {
-        match self.client().await?.renew(renewal.address).await {
-            Ok(lease) => {
-                *renewal = Renewal::after(lease.address, lease.renew_after);
+        let asked = Instant::now();
+        match self
+            .client()
+            .await?
+            .renew(renewal.address, renewal.server(asked))
+            .await
+        {
+            Ok((lease, server)) => {
+                *renewal = Renewal::of(&lease, server, asked);
                 self.configure(self.addressing(&lease), lease.seconds).await
             }
             Err(Error::Refused(address)) => {
@@ -173,7 +189,7 @@ impl Interface<'_> {
             }
             Err(error) => {
                 self.emit_event(true, "LeaseNotRenewed", &with_causes(&error));
-                renewal.at = Instant::now() + renewal.backoff.next_delay();
+                renewal.failed(asked, Instant::now());
                 Ok(())
             }
         }
@@ -238,15 +254,5 @@ impl Interface<'_> {
             interface, network, ..
         } = &self.device.attachment;
         format!("{interface} on network {network}: {text}")
-    }
-}
-
-impl Renewal {
-    fn after(address: Ipv4Addr, delay: Duration) -> Self {
-        Self {
-            address,
-            at: Instant::now() + delay,
-            backoff: RENEWAL_RETRY,
-        }
     }
 }

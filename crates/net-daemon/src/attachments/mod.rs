@@ -4,6 +4,7 @@ mod conflicts;
 mod dhcp;
 mod error;
 mod interface;
+mod monitor;
 
 use std::{
     collections::BTreeMap,
@@ -145,10 +146,12 @@ impl PodState {
     fn report(&self) {
         let outcomes = self.outcomes.locked();
         if let Some(all) = outcomes.iter().cloned().collect::<Option<Vec<Outcome>>>() {
+            let fault = all.iter().flatten().find_map(|(_, fault)| fault.clone());
             self.node.report(Report::Attached(
                 self.pod.uid.clone(),
                 self.pod.process,
-                all.into_iter().collect(),
+                all.into_iter().map(|outcome| Ok(outcome?.0)).collect(),
+                fault,
             ));
         }
     }

@@ -12,6 +12,7 @@ const LINK: u16 = 5;
 const ALIAS: u16 = 20;
 const FILTER: u16 = 29;
 const UP: u32 = 1;
+const LOWER_UP: u32 = 1 << 16;
 const WITHOUT_STATISTICS: u32 = 1 << 3;
 
 /// A network interface.
@@ -23,6 +24,7 @@ pub(crate) struct Link {
     /// The index of a veth's peer in its own namespace; for others, the interface's own index.
     pub(crate) peer: u32,
     pub(crate) is_up: bool,
+    pub(crate) has_carrier: bool,
     /// The alias, which records what the interface is for.
     pub(crate) alias: String,
 }
@@ -69,6 +71,7 @@ impl Link {
             mtu: find(attributes, MTU).and_then(u32_of).unwrap_or_default(),
             peer: find(attributes, LINK).and_then(u32_of).unwrap_or(index),
             is_up: u32_of(&fixed[8..])? & UP != 0,
+            has_carrier: u32_of(&fixed[8..])? & LOWER_UP != 0,
             alias: find(attributes, ALIAS).map(text).unwrap_or_default(),
         })
     }

@@ -204,7 +204,9 @@ impl Supervisor<'_> {
                     number
                 });
             }
-            Report::Attached(uid, process, state) => self.netd.attachments.record(&uid, process, state),
+            Report::Attached(uid, process, state, fault) => {
+                self.netd.attachments.record(&uid, process, (state, fault));
+            }
             Report::Identities(ids) => self.netd.certificates.want(&ids),
             Report::Announced(addresses) => {
                 let addresses = addresses.iter().map(ToString::to_string);

@@ -42,6 +42,7 @@ mod option {
     pub(super) const SERVER: u8 = 54;
     pub(super) const PARAMETERS: u8 = 55;
     pub(super) const RENEWAL_TIME: u8 = 58;
+    pub(super) const REBINDING_TIME: u8 = 59;
     pub(super) const CLIENT_ID: u8 = 61;
     pub(super) const ROUTES: u8 = 121;
     pub(super) const END: u8 = 255;
@@ -64,13 +65,18 @@ pub(crate) struct Lease {
     pub(crate) addressing: Addressing,
     /// `u32::MAX` for no end.
     pub(crate) seconds: u32,
+    /// T1 and T2 of RFC 2131.
     pub(crate) renew_after: Duration,
+    pub(crate) rebind_after: Duration,
 }
 
 /// The fields that tie replies to requests.
 pub(super) struct Transaction {
     pub(super) id: [u8; 4],
+    /// The source of the frames: switches with DHCP snooping drop a message that states another one.
     pub(super) mac: Mac,
+    /// The pod's own MAC address. An ipvlan interface or a VLAN has that of the node.
+    pub(super) client_id: Mac,
 }
 
 #[derive(Clone, Copy)]
@@ -106,7 +112,7 @@ impl Transaction {
         message[..3].copy_from_slice(&[FROM_CLIENT, ETHERNET, 6]);
         message[ID].copy_from_slice(&self.id);
         message[ELAPSED].copy_from_slice(&elapsed_seconds.to_be_bytes());
-        // An ipvlan interface or a VLAN does not have the MAC address of the transaction.
+        // An ipvlan interface gets unicast only for an address that it has already.
         message[FLAGS] = WANTS_BROADCAST;
         message[OWN_ADDRESS].copy_from_slice(&request.source().octets());
         message[MAC].copy_from_slice(&self.mac);
@@ -118,7 +124,7 @@ impl Transaction {
             Request::Decline(_) => kind::DECLINE,
         };
         put(option::TYPE, &[kind]);
-        put(option::CLIENT_ID, &[&[ETHERNET][..], &self.mac].concat());
+        put(option::CLIENT_ID, &[&[ETHERNET][..], &self.client_id].concat());
         if let Request::Select(lease) | Request::Decline(lease) = request {
             put(option::REQUESTED_ADDRESS, &lease.address.octets());
             put(option::SERVER, &lease.server.octets());
@@ -126,7 +132,13 @@ impl Transaction {
         if kind != kind::DECLINE {
             put(
                 option::PARAMETERS,
-                &[option::MASK, option::ROUTES, option::ROUTER, option::RENEWAL_TIME],
+                &[
+                    option::MASK,
+                    option::ROUTES,
+                    option::ROUTER,
+                    option::RENEWAL_TIME,
+                    option::REBINDING_TIME,
+                ],
             );
         }
         message.push(option::END);
@@ -189,6 +201,8 @@ impl Options {
             .number(option::RENEWAL_TIME)
             .unwrap_or(u32::MAX)
             .min(seconds / 2);
+        let rebinding = self.number(option::REBINDING_TIME).unwrap_or(u32::MAX);
+        let rebinding = rebinding.clamp(renewal, seconds - seconds / 8);
         let mut routes = self.routes().unwrap_or_default();
         // The kernel would refuse a router outside the subnet, and with it the whole lease.
         routes.retain(|route| {
@@ -212,6 +226,7 @@ impl Options {
             },
             seconds,
             renew_after: Duration::from_secs(renewal.into()),
+            rebind_after: Duration::from_secs(rebinding.into()),
         })
     }
 
@@ -243,6 +258,7 @@ mod tests {
     const OWN: Transaction = Transaction {
         id: [1, 2, 3, 4],
         mac: [2, 0, 0, 0, 0, 1],
+        client_id: [2, 0, 0, 0, 0, 7],
     };
 
     fn ack() -> Vec<u8> {
@@ -270,6 +286,15 @@ mod tests {
         assert_eq!(lease.addressing.routes, [route]);
         assert_eq!(lease.addressing.gateways, [IpAddr::from([192, 0, 2, 3])]);
         assert_eq!(lease.renew_after, Duration::from_secs(60));
+        assert_eq!(lease.rebind_after, Duration::from_secs(105));
+    }
+
+    #[test]
+    fn a_request_states_the_source_of_its_frame_and_names_the_pod_in_an_option() {
+        let message = OWN.encode(Request::Discover, 0);
+        let options = Options::decode(&message[FIXED_BYTES + COOKIE.len()..]).unwrap();
+        assert_eq!(message[MAC], OWN.mac);
+        assert_eq!(options.0[&option::CLIENT_ID], [ETHERNET, 2, 0, 0, 0, 0, 7]);
     }
 
     #[test]

@@ -47,6 +47,8 @@ pub struct SecondInterface {
 pub struct SecondLink {
     /// True once it has had its addresses and routes.
     pub is_configured: bool,
+    /// False while it is down, or the node's interface is down or has no carrier.
+    pub has_carrier: bool,
     /// The addresses that the interface has now.
     pub addresses: Vec<IpAddr>,
     /// The index of `eth0` with each of its addresses. [`SecondInterface::keep_pod_network`] is due when these change.
@@ -79,6 +81,7 @@ impl SecondInterface {
         all.retain(|(_, address)| !matches!(address, IpAddr::V6(own) if own.is_unicast_link_local()));
         Ok(SecondLink {
             is_configured: link.alias == CONFIGURED,
+            has_carrier: link.has_carrier,
             addresses: all
                 .iter()
                 .filter(|(device, _)| *device == link.index)
