@@ -203,3 +203,27 @@ fn two_services_answer_at_one_address_which_one_node_announces() {
         (!site.answers(80) && site.answers(81)).then_some(())
     });
 }
+
+#[test]
+fn a_node_that_only_sends_loses_the_address() {
+    let site = Site::new();
+    site.cluster.apply(BALANCER);
+    let first = site.announcer();
+    site.run_web(1 - first);
+    eventually("the address answers", SOON, || site.answers(80).then_some(()));
+    let holder = site.holder();
+    // ARP still arrives, and the interface counts what it receives.
+    let rules = "add table ip deaf; add chain ip deaf all { type filter hook prerouting priority -400; }; \
+                 add rule ip deaf all iifname eth0 drop";
+    let nft = site.machines[first].command(Path::new("nft")).arg(rules).status();
+    assert!(nft.expect("nft is installed").success());
+    let deaf = Instant::now();
+    as_soon_as("another node answers", SOON, || site.answers(80).then_some(()));
+    assert!(
+        deaf.elapsed() < Duration::from_secs(20),
+        "long before the node is stale"
+    );
+    eventually("only that node answers ARP", SOON, || {
+        (0..5).all(|_| site.holder() != holder).then_some(())
+    });
+}

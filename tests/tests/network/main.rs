@@ -5,6 +5,7 @@ mod browser;
 mod certificates;
 mod gateway;
 mod gateway_api;
+mod hung_children;
 mod ingress;
 mod ipv6;
 mod ipv6_only;

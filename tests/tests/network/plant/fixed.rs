@@ -32,8 +32,10 @@ fn a_fixed_address_has_one_owner_at_a_time() {
     let second = plant.attached("press", &first.name);
     assert!(plant.is_served_at("192.168.99.20") && plant.is_served_at("[2001:db8:99::20]"));
     plant.switch.run("ip address add 192.168.99.20/24 dev switch");
+    plant.wait_for_warning("address 192.168.99.20 is also used by the device");
     // The kernel does the same when the master is unplugged.
     second.net1.run("ip link delete net1");
+    plant.wait_for_warning("address 192.168.99.20 is in use by the device");
     plant.wait_for_warning(&format!("-> skep describe pod {}", second.name));
     plant.switch.run("ip address delete 192.168.99.20/24 dev switch");
     another_pod_waits_for_the_address(&plant, &second);
