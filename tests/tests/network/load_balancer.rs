@@ -213,8 +213,8 @@ fn a_node_that_only_sends_loses_the_address() {
     eventually("the address answers", SOON, || site.answers(80).then_some(()));
     let holder = site.holder();
     // ARP still arrives, and the interface counts what it receives.
-    let rules = "add table ip deaf; add chain ip deaf all { type filter hook prerouting priority -400; }; \
-                 add rule ip deaf all iifname eth0 drop";
+    let rules = "add table ip deaf; add chain ip deaf early { type filter hook prerouting priority -400; }; \
+                 add rule ip deaf early iifname eth0 drop";
     let nft = site.machines[first].command(Path::new("nft")).arg(rules).status();
     assert!(nft.expect("nft is installed").success());
     let deaf = Instant::now();

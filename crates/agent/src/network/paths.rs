@@ -15,7 +15,11 @@ impl PathFaults {
         let ended = self
             .0
             .extract_if(.., |node, (fault, _)| faults.get(node) != Some(fault));
-        ended.for_each(|(_, (_, witness))| witness.works());
+        for (node, (_, witness)) in ended {
+            if !faults.contains_key(&node) {
+                witness.works();
+            }
+        }
         for (node, fault) in faults {
             self.0.entry(node).or_insert_with_key(|node| {
                 let (part, why) = describe(fault, mtu);

@@ -4,8 +4,7 @@ use std::{io, time::Duration};
 
 use rustix::process::{Pid, PidfdFlags, Signal, getpid, pidfd_open, pidfd_send_signal};
 use tokio::{
-    io::{Interest, unix::AsyncFd},
-    net::UnixStream,
+    net::{UnixStream, unix::pipe::Receiver},
     time::timeout,
 };
 
@@ -21,7 +20,9 @@ pub async fn kill_predecessor(stream: &UnixStream) -> io::Result<()> {
     let pid = pid
         .filter(|pid| *pid != getpid())
         .ok_or(io::ErrorKind::NotFound)?;
-    let process = AsyncFd::with_interest(pidfd_open(pid, PidfdFlags::empty())?, Interest::READABLE)?;
+    let process = pidfd_open(pid, PidfdFlags::empty())?;
     pidfd_send_signal(&process, Signal::KILL)?;
-    timeout(EXIT_TIMEOUT, process.readable()).await?.map(drop)
+    // The descriptor becomes readable when the process has ended. Tokio has no type for it, and waits for a pipe alike.
+    let exit = Receiver::from_owned_fd_unchecked(process)?;
+    timeout(EXIT_TIMEOUT, exit.readable()).await?
 }

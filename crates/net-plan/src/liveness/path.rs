@@ -13,7 +13,7 @@ const GAPS_MAX: u32 = 12;
 const RECOVERY: u32 = 64;
 
 /// Small probes between two large ones: normally, after a lost one, and while the path is known to be narrow.
-const LARGE_EVERY: u8 = 64;
+const LARGE_EVERY: u8 = 50;
 const LARGE_EVERY_IN_DOUBT: u8 = 3;
 const LARGE_EVERY_WHILE_NARROW: u8 = 12;
 
@@ -153,7 +153,7 @@ mod tests {
             ("narrow and far", 2, |_, is_large| !is_large, (false, true)),
         ];
         for (name, delay, passes, expected) in cases {
-            let mut path = Path::new(63);
+            let mut path = Path::new(49);
             play(&mut path, 100, delay, passes);
             assert_eq!((path.is_lossy(), path.is_narrow()), expected, "{name}");
         }
@@ -171,8 +171,8 @@ mod tests {
     }
 
     #[test]
-    fn one_probe_in_64_is_large_on_a_good_or_dead_path() {
-        assert_eq!(play(&mut Path::new(0), 640, 0, |_, _| true), 10);
-        assert_eq!(play(&mut Path::new(0), 640, 0, |_, _| false), 10);
+    fn one_probe_in_50_is_large_on_a_good_or_dead_path() {
+        assert_eq!(play(&mut Path::new(0), 500, 0, |_, _| true), 10);
+        assert_eq!(play(&mut Path::new(0), 500, 0, |_, _| false), 10);
     }
 }

@@ -163,7 +163,13 @@ impl Lan {
                 node.next_heartbeat = self.now;
             }
             if is_isolated && !self.deaf.contains(from) {
-                received.addresses.clear();
+                // The receiver's own heartbeat, or one without addresses.
+                let received = Heartbeat {
+                    is_isolated: false,
+                    is_off_link: false,
+                    addresses: self.nodes[&to].announced.iter().copied().collect(),
+                    ..received
+                };
                 let sender = self.nodes.get_mut(from).unwrap();
                 sender.election.on_heartbeat(&to, &received, self.now);
             }

@@ -106,13 +106,14 @@ fn the_lease_is_renewed_with_and_without_an_agent(plant: &mut Plant, pod: &Attac
         until("the server renews the lease", || count() > before);
     };
     let discoveries = plant.dhcp_log().matches("DHCPDISCOVER").count();
-    plant.switch.run(
-        "nft 'add table ip dhcp; add chain ip dhcp in { type filter hook input priority 0; }; \
-         add rule ip dhcp in ip daddr 255.255.255.255 udp dport 67 drop'",
+    let filtered = plant.switch.run(
+        "nft 'add table ip plant; add chain ip plant early { type filter hook input priority 0; }; \
+         add rule ip plant early ip daddr 255.255.255.255 udp dport 67 drop' && echo filtered",
     );
+    assert_eq!(filtered, "filtered\n");
     // Only a request to the leasing server's own address arrives.
     is_renewed(plant);
-    plant.switch.run("nft delete table ip dhcp");
+    plant.switch.run("nft delete table ip plant");
     pod.net1.serve(ECHO);
     let mut open = plant.switch.echo(pod.net1.port(ECHO)).unwrap();
     plant.site.cluster.agents[pod.node].kill();
