@@ -365,7 +365,7 @@ fn pure_crates_hold_no_clock_no_async_and_no_input_or_output() {
 /// Names below `skep.io` that are no marks: API versions, drivers, controllers, types of Secrets, images, and keys in kubeconfigs,
 /// audit events and a user's `extra`.
 const NO_MARKS: &str = "v1 local nfs docker replicated ingress gateway ca join-token revoked sealing-keys release values \
-    holder up fleet subject groups-omitted";
+    holder receiver up fleet subject groups-omitted";
 
 #[test]
 fn code_names_marks_only_by_the_table() {
@@ -398,4 +398,27 @@ fn code_names_marks_only_by_the_table() {
         wrong.is_empty(),
         "declare these in skep_api::marks, and use the constant: {wrong:#?}"
     );
+}
+
+#[test]
+fn each_task_of_a_daemon_states_its_evidence() {
+    let page = fs::read_to_string(root().join("docs/develop/evidence.md")).expect("the page");
+    let (of_agent, of_server) = page.split_once("## Server").expect("two sections");
+    for (section, file, call) in [
+        (of_agent, "crates/agent/src/run/tasks.rs", "spawn("),
+        (of_server, "crates/server/src/run/server.rs", "spawn(part("),
+    ] {
+        let rows = section.lines().filter_map(|line| line.split('|').nth(1));
+        let stated = BTreeSet::from_iter(rows.flat_map(|cell| cell.split('`').skip(1).step_by(2)));
+        let code = code(&root().join(file));
+        let names = code.split(call).skip(1).filter_map(|arguments| {
+            let name = arguments.trim_start().trim_start_matches("tasks,").trim_start();
+            name.strip_prefix('"')?.split('"').next()
+        });
+        assert_eq!(
+            BTreeSet::from_iter(names),
+            stated,
+            "{file}, and docs/develop/evidence.md"
+        );
+    }
 }

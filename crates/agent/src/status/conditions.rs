@@ -10,9 +10,6 @@ use crate::engine::EngineState;
 /// A shorter outage of the engine is not reported.
 pub(super) const ENGINE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The reason of `DiskPressure` if no eviction would help, and the disk has room for new pods.
-const DISK_FILLED_BY_OTHERS: &str = "DiskFilledByOthers";
-
 /// The conditions in Kubernetes' order; the caller sets the transition times.
 pub(super) fn conditions(
     pressures: &Pressures,
@@ -117,7 +114,7 @@ fn readiness(
 
 fn pressure(r#type: NodeConditionType, short: Option<&Scarcity>, what: &str, of: &str) -> NodeCondition {
     let reason = match (short, what) {
-        (Some(short), "Disk") if short.is_foreign => DISK_FILLED_BY_OTHERS.to_owned(),
+        (Some(short), "Disk") if short.is_foreign => NodeCondition::DISK_FILLED_BY_OTHERS.to_owned(),
         (Some(_), "Disk") => "AgentHasDiskPressure".to_owned(),
         (None, "Disk") => "AgentHasNoDiskPressure".to_owned(),
         (Some(_), what) => format!("AgentHasInsufficient{what}"),
@@ -174,7 +171,12 @@ mod tests {
     #[test]
     fn disk_pressure_names_the_scarce_resource_and_whether_pods_hold_it() {
         for (signal, is_foreign, reason, resource) in [
-            (Signal::NodefsAvailable, true, DISK_FILLED_BY_OTHERS, "disk space"),
+            (
+                Signal::NodefsAvailable,
+                true,
+                NodeCondition::DISK_FILLED_BY_OTHERS,
+                "disk space",
+            ),
             (Signal::ImagefsInodesFree, false, "AgentHasDiskPressure", "inodes"),
         ] {
             let short = scarcity(signal, is_foreign);

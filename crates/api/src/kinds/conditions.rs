@@ -50,6 +50,9 @@ impl Condition {
 }
 
 impl NodeCondition {
+    /// The reason of `DiskPressure` if no eviction would help, and the disk has room for new pods.
+    pub const DISK_FILLED_BY_OTHERS: &str = "DiskFilledByOthers";
+
     /// The condition of this type.
     pub fn find(conditions: &[Self], r#type: impl Borrow<NodeConditionType>) -> Option<&Self> {
         conditions

@@ -79,7 +79,7 @@ pub(super) fn follow_conditions(ctx: &Context<'_>, node: &mut Node) {
 }
 
 fn wanted(node: &Node) -> Vec<(&'static str, TaintEffect)> {
-    use TaintEffect::{NoExecute, NoSchedule};
+    use TaintEffect::{NoExecute, NoSchedule, PreferNoSchedule};
     let conditions = &node.status.conditions;
     let ready = NodeCondition::find(conditions, NodeConditionType::Ready).map(|condition| condition.status);
     let mut taints = match ready {
@@ -97,7 +97,21 @@ fn wanted(node: &Node) -> Vec<(&'static str, TaintEffect)> {
     let holding = pressures
         .into_iter()
         .filter(|(r#type, _)| NodeCondition::is_true(conditions, r#type));
-    taints.extend(holding.map(|(_, key)| (key, NoSchedule)));
+    // New pods do no harm on such a disk, and the only machine of a site has to take them.
+    let is_foreign = |r#type| {
+        NodeCondition::find(conditions, &r#type)
+            .is_some_and(|one| one.reason == NodeCondition::DISK_FILLED_BY_OTHERS)
+    };
+    taints.extend(holding.map(|(r#type, key)| {
+        (
+            key,
+            if is_foreign(r#type) {
+                PreferNoSchedule
+            } else {
+                NoSchedule
+            },
+        )
+    }));
     if node.spec.pod_cidr.is_empty() && !taints.contains(&(NETWORK_UNAVAILABLE, NoSchedule)) {
         taints.push((NETWORK_UNAVAILABLE, NoSchedule));
     }

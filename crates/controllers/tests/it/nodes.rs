@@ -75,6 +75,22 @@ fn node_without_a_free_block_waits_for_one() {
 }
 
 #[test]
+fn a_disk_that_others_have_filled_keeps_no_pod_from_the_only_node() {
+    let mut sim = Sim::empty();
+    let mut full = node("a")
+        .condition(NodeConditionType::DiskPressure, ConditionStatus::True)
+        .build();
+    for condition in &mut full.status.conditions {
+        if condition.r#type == NodeConditionType::DiskPressure {
+            skep_api::NodeCondition::DISK_FILLED_BY_OTHERS.clone_into(&mut condition.reason);
+        }
+    }
+    sim.create(full);
+    sim.settle();
+    assert_eq!(taints(&sim, "a"), ["disk-pressure:PreferNoSchedule"]);
+}
+
+#[test]
 fn taints_follow_conditions_and_leave_those_of_others() {
     let mut sim = Sim::empty();
     let own = node("a").taint("dedicated", "db", TaintEffect::NoSchedule);

@@ -1,6 +1,6 @@
 //! The findings about nodes: their conditions, their evidence, and what they cannot do.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use skep_api::{
     Node, NodeCondition, NodeConditionType, Resource, Time, custom::CLUSTER_POLICIES_SINCE, duration::human,
@@ -32,6 +32,17 @@ pub(super) fn judge(findings: &mut Findings, state: &State, observed: &Observed,
         devices(findings, state, node);
         uninitialized(findings, node, now);
     }
+    // Every other node misses one that has gone: that is one fault, and it has its finding.
+    let is_gone = |code: &str| {
+        [Code::NodeSilent, Code::NodeShutDown]
+            .iter()
+            .any(|one| one.name() == code)
+    };
+    let gone = findings.0.iter().filter(|finding| is_gone(&finding.code));
+    let gone = BTreeSet::from_iter(gone.map(|finding| finding.machine.clone()));
+    findings
+        .0
+        .retain(|finding| finding.code != Code::PeerUnreachable.name() || !gone.contains(&finding.part));
 }
 
 /// True from the start of a shutdown until the node is back. When its lease expires, the reason moves into the message.

@@ -89,6 +89,20 @@ fn a_lost_node_keeps_its_finding_when_its_lease_expires() {
 }
 
 #[test]
+fn the_path_to_a_node_is_a_finding_only_while_that_node_is_heard() {
+    let found = |seconds_ago| {
+        ids(&with(Vec::new(), |observed| {
+            observed
+                .nodes
+                .insert("a".to_owned(), seen(0, &[(Part::Peer, "b", "no answer")]));
+            observed.nodes.insert("b".to_owned(), seen(seconds_ago, &[]));
+        }))
+    };
+    assert_eq!(found(5), ["PeerUnreachable node/a b"]);
+    assert_eq!(found(35), ["NodeSilent node/b"]);
+}
+
+#[test]
 fn causes_come_before_their_effects_and_are_linked() {
     let stuck = pod("db").node("b").running().object();
     let found = with(vec![stuck], |observed| {

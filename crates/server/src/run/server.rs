@@ -207,7 +207,11 @@ impl Server<'_> {
         ));
         parts.spawn(part(
             "evidence",
-            verdict::testify(monitor.judge.clone(), self.config.wire.clone()),
+            verdict::testify(
+                monitor.judge.clone(),
+                self.config.data_dir.clone(),
+                self.config.wire.clone(),
+            ),
         ));
         parts.spawn(part("notifications", verdict::notify(monitor.judge.clone())));
         parts.spawn(part("history", history::record(self.handles.history.clone())));

@@ -1,12 +1,16 @@
 //! Checks this server's own parts, and sends its evidence to the other servers.
 
-use std::{sync::Arc, time::Duration};
+use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use futures::future::join_all;
+use skep_observe_evidence::disk::DiskWatch;
 use skep_pki::Wire;
 use skep_proto::{Part, SharedEvidence};
 use skep_store::Member;
-use tokio::time::{sleep, timeout};
+use tokio::{
+    runtime::{Handle, RuntimeFlavor},
+    time::{sleep, timeout},
+};
 
 use super::{Judge, observe::own_name};
 use crate::{
@@ -25,9 +29,24 @@ const SILENT_AFTER: Duration = Duration::from_secs(15);
 const CLOCK_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Runs until the server ends.
-pub(crate) async fn testify(judge: Arc<Judge>, wire: Wire) {
-    let both = async { tokio::join!(check_and_share(&judge), ask_silent_servers(&judge, &wire)) };
-    judge.replica.shutdown.run_until_cancelled(both).await;
+pub(crate) async fn testify(judge: Arc<Judge>, directory: PathBuf, wire: Wire) {
+    let all = async {
+        tokio::join!(
+            check_and_share(&judge),
+            watch_disk(&judge, directory),
+            ask_silent_servers(&judge, &wire)
+        )
+    };
+    judge.replica.shutdown.run_until_cancelled(all).await;
+}
+
+/// Not in simulations, which have a single thread, and whose course must not depend on a real disk's speed.
+async fn watch_disk(judge: &Judge, directory: PathBuf) {
+    if Handle::current().runtime_flavor() != RuntimeFlavor::CurrentThread {
+        DiskWatch::new(judge.replica.evidence.clone())
+            .run(directory)
+            .await;
+    }
 }
 
 async fn check_and_share(judge: &Judge) {
