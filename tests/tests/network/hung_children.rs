@@ -47,8 +47,9 @@ fn hung_children_are_replaced_by_their_agent_or_by_the_next_one() {
     wait_for_successors(&site, &frozen);
     assert!(!site.cluster.agents[1].log().contains("stopped answering"));
 
-    let frozen = freeze(&site);
+    // In this order: the kernel sends SIGHUP to a stopped process group that loses its parent.
     site.cluster.agents[0].kill();
+    let frozen = freeze(&site);
     site.cluster.start_agent(0, &site.machines[0]);
     wait_for_successors(&site, &frozen);
 }
