@@ -221,7 +221,10 @@ impl Session<'_> {
     /// A heartbeat: mostly a ping, and the node's status from time to time.
     async fn beat(&mut self) -> Result<(), SessionError> {
         if self.node_reported_at.elapsed() < NODE_REPORT_INTERVAL {
-            return self.agent.send(&self.up, Up::Heartbeat(Heartbeat {})).await;
+            return self
+                .agent
+                .send(&self.up, Up::Heartbeat(Heartbeat::default()))
+                .await;
         }
         self.node_reported_at = Instant::now();
         self.agent.send(&self.up, Up::Node(self.agent.node())).await

@@ -1,6 +1,6 @@
 //! [`Code`]: the kinds of findings. A released name never changes, as scripts and silences use it.
 
-use std::fmt;
+use std::{fmt, time::Duration};
 
 use serde::{Deserialize, Serialize};
 
@@ -66,19 +66,28 @@ impl Code {
         (meaning, remedy)
     }
 
-    /// True for the findings that a rollout, a reboot or a move causes, and that then pass by themselves.
-    pub fn may_pass(self) -> bool {
-        matches!(
-            self,
+    /// How long a finding lasts before anybody is told.
+    pub fn hold(self) -> Duration {
+        match self {
+            // The machine has missed several checks already.
+            Self::DiskFailing
+            | Self::EngineFailing
+            | Self::ShimFailing
+            | Self::DnsFailing
+            | Self::ProxyFailing
+            | Self::RoutesFailing
+            | Self::PathMtuTooSmall => Duration::from_secs(10),
+            // A rollout, a reboot or a move causes these, and they pass by themselves.
             Self::NodeShutDown
-                | Self::BackupMissing
-                | Self::ClaimFailing
-                | Self::NotServed
-                | Self::WorkloadDegraded
-                | Self::WorkloadStarting
-                | Self::ContainerCrashing
-                | Self::ApplicationFailing
-        )
+            | Self::BackupMissing
+            | Self::ClaimFailing
+            | Self::NotServed
+            | Self::WorkloadDegraded
+            | Self::WorkloadStarting
+            | Self::ContainerCrashing
+            | Self::ApplicationFailing => Duration::from_mins(5),
+            _ => Duration::from_secs(25),
+        }
     }
 
     /// True for the faults of a machine that explain later findings on that machine.
@@ -104,7 +113,7 @@ codes! {
         "The answering server reaches no leader that has a majority. Pods go on, but nothing can be changed.",
         "Start or connect the other servers.";
     ServerUnreachable: Critical,
-        "The leader gets no answer from a server.",
+        "The leader gets no answer from a server; without a quorum, the answering server gets none.",
         "Start it, or remove it if it is lost. If it runs, mend the cause that is listed above it.";
     ServerStalled: Critical,
         "A server answers, but does not store new entries. It does not help the quorum.",
@@ -146,8 +155,8 @@ codes! {
         "Small packets pass between two nodes, and those of full size do not. Large answers hang.",
         "Raise the MTU of the path, or lower that of the pods.";
     TaskFailing: Warning,
-        "A loop within a server or an agent has hung, or keeps failing. Also a part that this release does not know.",
-        "Read the log of that machine.";
+        "A loop within a server or an agent, a CSI driver or a device plug-in has hung. Also a part that this release does not know.",
+        "Delete the pod of the driver or plug-in, or restart skep on that machine.";
     ControllerIncident: Critical,
         "A controller has crashed or hung on an object, and has set it aside.",
         "Change or delete that object.";

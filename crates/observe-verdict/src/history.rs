@@ -6,10 +6,6 @@ use skep_api::Time;
 
 use crate::{Code, Finding};
 
-/// How long a finding lasts before anybody is told.
-const HOLD: Duration = Duration::from_secs(25);
-const HOLD_PASSING: Duration = Duration::from_mins(5);
-
 /// A finding that returns within this time has not ended.
 const END_AFTER: Duration = Duration::from_secs(30);
 
@@ -56,8 +52,7 @@ impl History {
     /// True if a finding of the last verdict has lasted long enough to tell somebody. Right after the server's start none has: its
     /// agents have yet to connect.
     pub fn has_lasted(&self, finding: &Finding, uptime: Duration) -> bool {
-        let may_pass = Code::parse(&finding.code).is_some_and(Code::may_pass);
-        let hold = if may_pass { HOLD_PASSING } else { HOLD };
+        let hold = Code::parse(&finding.code).map_or(Duration::ZERO, Code::hold);
         let lasted = |seen: &Seen| seen.earlier + uptime.saturating_sub(seen.first);
         uptime >= END_AFTER
             && self

@@ -21,6 +21,9 @@ const INTERRUPTED: [i32; 3] = [137, 143, 255];
 
 /// Why a pod is not ready.
 pub fn pod_obstacle(pod: &Pod, now: Time) -> String {
+    if pod.status.reason == "Evicted" {
+        return format!("evicted: {}", pod.status.message.trim_end());
+    }
     if let Some(Ending::Failed(how)) = Ending::of(pod) {
         return how;
     }

@@ -43,8 +43,8 @@ impl Gains {
     }
 
     /// True if the pods do not hold what is missing.
-    pub(super) fn is_foreign(&self, short: &Shortage) -> bool {
-        self.spared.contains_key(&short.signal)
+    pub(super) fn has_spared(&self, signal: Signal) -> bool {
+        self.spared.contains_key(&signal)
     }
 
     /// Records that the evicted pod has terminated; true if that has freed nothing.

@@ -53,6 +53,9 @@ impl Thresholds {
             }
         }
         let all = Vec::from_iter(hard.iter().chain(soft.values()));
+        // The transition period keeps evicted pods from returning at once. Without any, it would only keep the node closed.
+        let is_over = |signal| self.gains.has_spared(signal) && !all.iter().any(|short| short.is_of_disk());
+        self.short_at.retain(|_, (_, scarcity)| !is_over(scarcity.signal));
         self.gains.observe(&all);
         self.record(&all, now);
         self.short_at
@@ -83,7 +86,7 @@ impl Thresholds {
             let scarcity = Scarcity {
                 signal: urgent.signal,
                 description: known.map_or_else(|| urgent.to_string(), |known| known.description),
-                is_foreign: own().all(|short| self.gains.is_foreign(short) && !short.is_critical()),
+                is_foreign: own().all(|short| self.gains.has_spared(short.signal) && !short.is_critical()),
             };
             self.short_at.insert(pressure, (now, scarcity));
         }
@@ -120,6 +123,34 @@ mod tests {
             (Signal::NodefsAvailable, level(disk)),
         ]
         .into()
+    }
+
+    #[test]
+    fn a_pressure_for_which_no_pod_was_evicted_ends_with_its_shortage() {
+        let pressures_after = |is_spared: bool| {
+            let config = EvictionConfig::default();
+            let mut thresholds = Thresholds::default();
+            let disk = |available| {
+                Levels::from([(
+                    Signal::NodefsAvailable,
+                    levels(0, available)[&Signal::NodefsAvailable],
+                )])
+            };
+            let short = thresholds
+                .observe(&config, &disk(1), Time::from_secs(0))
+                .act
+                .unwrap();
+            if is_spared {
+                thresholds.gains.spare(&short);
+            } else {
+                thresholds.gains.begin(&short);
+            }
+            thresholds
+                .observe(&config, &disk(900), Time::from_secs(10))
+                .pressures
+                .len()
+        };
+        assert_eq!([true, false].map(pressures_after), [0, 1]);
     }
 
     fn config() -> EvictionConfig {

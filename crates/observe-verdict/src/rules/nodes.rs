@@ -34,7 +34,7 @@ pub(super) fn judge(findings: &mut Findings, state: &State, observed: &Observed,
     }
     // Every other node misses one that has gone: that is one fault, and it has its finding.
     let is_gone = |code: &str| {
-        [Code::NodeSilent, Code::NodeShutDown]
+        [Code::NodeSilent, Code::NodeShutDown, Code::NodeNotReady]
             .iter()
             .any(|one| one.name() == code)
     };

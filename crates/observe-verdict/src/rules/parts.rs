@@ -104,6 +104,10 @@ fn explain(fault: &Fault, machine: &str) -> (Code, String, String) {
             format!("the receiver {name}"),
             "`skep status notify` lists the receivers, and tests one by its name".into(),
         ),
-        Part::Task | Part::Unspecified => (Code::TaskFailing, format!("the task `{name}`"), log.clone()),
+        Part::Task | Part::Unspecified => (
+            Code::TaskFailing,
+            format!("`{name}`"),
+            format!("delete the pod of a driver or plug-in; for a loop of skep, restart it, and {log}"),
+        ),
     }
 }

@@ -65,11 +65,20 @@ fn no_quorum(findings: &mut Findings, observed: &Observed) {
         )
     } else {
         (
-            format!("{problem}: no answer from {}", silent.join(", ")),
+            problem.to_owned(),
             "start the others; if most are lost for good, stop this one and run `skep server recover`",
         )
     };
     findings.add(Code::NoQuorum, Subject::Cluster, problem, remedy);
+    // Otherwise the loss of a second server would end the finding about the first.
+    for name in silent {
+        findings.add(
+            Code::ServerUnreachable,
+            Subject::Server(name),
+            format!("server {name} is unreachable"),
+            "start or connect it",
+        );
+    }
 }
 
 fn members(findings: &mut Findings, servers: &[Server], now: Time) {

@@ -215,7 +215,11 @@ fn clocks_that_cost_the_quorum_are_named_and_no_recovery_is_advised() {
             -> mend the clocks or disks that are named above; else look for a starved processor or a duplicate address
                NoQuorum cluster, critical
     "#]].assert_eq(&without_quorum(Some(ahead)));
-    assert!(without_quorum(None).contains("skep server recover"));
+    let alone = without_quorum(None);
+    assert!(
+        alone.contains("skep server recover") && alone.contains("ServerUnreachable server/c"),
+        "{alone}"
+    );
 }
 
 #[test]

@@ -10,7 +10,7 @@ const HEAD: &str = "# Findings
 
 The codes of [`skep status`](../operate/monitoring.md#status), with causes before their effects. A code never changes its name. Each finding has its own, more exact remedy.
 
-A [receiver](../operate/notifications.md) hears of a finding that has lasted 25 s. For those marked *may pass*, it is 5 minutes.
+A [receiver](../operate/notifications.md) hears of a finding once it has lasted for the time behind its severity.
 ";
 
 #[test]
@@ -18,10 +18,10 @@ fn each_code_has_its_entry_in_the_manual() {
     let mut page = HEAD.to_owned();
     for code in Code::ALL {
         let (meaning, remedy) = code.entry();
-        let passes = if code.may_pass() { ", may pass" } else { "" };
+        let hold = skep_api::duration::human(code.hold());
         write!(
             page,
-            "\n## {}\n\n*{}{passes}.* {meaning} {remedy}\n",
+            "\n## {}\n\n*{}, {hold}.* {meaning} {remedy}\n",
             code.name(),
             code.severity()
         )

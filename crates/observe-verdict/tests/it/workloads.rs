@@ -81,6 +81,17 @@ fn a_workload_is_starting_until_it_has_served_or_is_five_minutes_old() {
     assert_eq!(code(1, "NewReplicaSetAvailable", 10), "WorkloadDegraded");
 }
 
+#[test]
+fn an_evicted_pod_is_explained_by_its_eviction() {
+    let mut evicted = pod("web").failed(137).build();
+    (evicted.status.reason, evicted.status.message) =
+        ("Evicted".into(), "The node was low on memory. ".into());
+    assert_eq!(
+        skep_observe_verdict::pod_obstacle(&evicted, at(0)),
+        "evicted: The node was low on memory."
+    );
+}
+
 fn hourly(spec: &Value, status: &Value) -> Object {
     let mut document = json!({ "spec": spec, "status": status });
     document["spec"]["schedule"] = json!("@every 1h");

@@ -147,6 +147,7 @@ fn one_of_three_servers_speaks_and_the_last_one_does_without_a_quorum() {
     eventually("the lost leader is told of", SOON, || {
         (count(&site, "began", "NodeSilent") > 0).then_some(())
     });
+    site.until(3, "skep status | grep 'node m1 is not ready'");
     site.cut_power(2);
     eventually("the lost quorum is told of", SOON, || {
         (count(&site, "began", "NoQuorum") > 0).then_some(())
