@@ -7,8 +7,8 @@ use tokio::sync::watch;
 
 use crate::{
     Member, Role,
+    followers::observe_stalls,
     machine::{Raft, Shared},
-    membership::observe_stalls,
     peers::Peers,
     raft::{Membership, Types},
 };

@@ -12,6 +12,7 @@ mod disk_pressure;
 mod duplicates;
 mod error;
 mod find_leader;
+mod followers;
 #[doc(hidden)]
 pub mod fuzzing;
 mod identity;

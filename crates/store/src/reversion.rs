@@ -8,7 +8,7 @@ use std::sync::Mutex;
 
 use skep_sys::Locked;
 
-use crate::{raft::LogId, store::Inner};
+use crate::raft::LogId;
 
 /// The last entry that a leader has reported as committed. A candidate without it must not win, and cannot while no log has gone
 /// backwards: so refusing it delays no election.
@@ -27,25 +27,5 @@ impl CommitFloor {
             return Err("the candidate lacks committed entries".to_owned());
         }
         Ok(())
-    }
-}
-
-impl Inner {
-    /// Refuses the log and the elections of others while this server leads as the only voter. Then its directory is from before they
-    /// joined, and it has committed entries of its own in the place of theirs: neither log may replace the other.
-    pub(crate) fn check_not_forked(&self, from: u64) -> Result<(), String> {
-        let is_alone = {
-            let view = self.view.borrow();
-            view.leads && view.voters().count() == 1
-        };
-        if !is_alone || self.shared.was_removed(from) {
-            return Ok(());
-        }
-        let why = format!(
-            "the directory of server {} is from before server {from} joined: move `server` and `member.json` out of its data directory, and join again",
-            self.config.member.id
-        );
-        self.fork_reported.call_once(|| tracing::error!("{why}"));
-        Err(why)
     }
 }

@@ -77,7 +77,7 @@ fn an_update_does_not_wait_for_a_pod_that_fell_ill_in_the_future() {
         pod.status.start_time = Some(start());
     });
     sim.edit::<StatefulSet>("web", |web| {
-        web.spec.template.spec.containers[0].image = "v2".to_owned()
+        web.spec.template.spec.containers[0].image = "v2".to_owned();
     });
     sim.advance(90);
     assert!(sim.pods().iter().all(|pod| pod.spec.containers[0].image == "v2"));
@@ -109,7 +109,7 @@ fn a_zone_does_not_back_off_until_next_year() {
         spec: {maxPerZone: 3, autoscaling: {provider: cloud, resources: {cpu: 2, memory: 4Gi}}}}",
     ));
     sim.status::<NodePool>("batch", |pool| {
-        pool.status.back_off("", "sold out".to_owned(), at(YEAR))
+        pool.status.back_off("", "sold out".to_owned(), at(YEAR));
     });
     let autoscaler = NodeAutoscaler {
         state: &sim.state,

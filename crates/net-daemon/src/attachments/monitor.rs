@@ -96,7 +96,7 @@ impl Monitor {
             let fault = Fault::Conflict(self.sockets[index].0, HardwareAddress(owner));
             self.history.conflict = Some((fault, 0));
         }
-        pending().await
+        pending::<()>().await;
     }
 }
 

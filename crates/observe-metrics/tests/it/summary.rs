@@ -4,7 +4,7 @@ use expect_test::expect;
 use serde_json::json;
 use skep_api::{
     Certificate, ImagePolicy, Ingress, NetworkPolicy, NodePool, Object, PersistentVolumeClaim, ScanReport,
-    ServiceType, node_limits::Limit, well_known::POOL,
+    ServiceType, well_known::POOL,
 };
 use skep_observe_metrics::{Summary, Window};
 use skep_test_kit::{at, deployment, namespace, node, pod, service};

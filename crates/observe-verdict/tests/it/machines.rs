@@ -82,7 +82,7 @@ fn a_node_behind_a_server_without_evidence_counts_by_its_usage() {
 fn a_lost_node_keeps_its_finding_when_its_lease_expires() {
     let lost = |node: Object| {
         ids(&with(vec![node], |observed| {
-            drop(observed.nodes.insert("c".to_owned(), seen(50, &[])))
+            drop(observed.nodes.insert("c".to_owned(), seen(50, &[])));
         }))
     };
     assert_eq!(lost(node("c").object()), lost(node("c").not_ready().object()));
@@ -171,7 +171,7 @@ fn a_full_disk_is_named_although_the_state_says_that_all_is_well() {
 #[test]
 fn a_voter_that_answers_and_stores_nothing_does_not_count() {
     let found = with(Vec::new(), |observed| {
-        observed.servers[2].stalled = Some(Duration::from_secs(45))
+        observed.servers[2].stalled = Some(Duration::from_secs(45));
     });
     assert_eq!(
         lines(&found),

@@ -8,7 +8,6 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use tokio::sync::watch;
 
-pub(crate) use self::progress::observe_stalls;
 use crate::{Member, MemberStatus, MembershipError, Store, peers::Manage};
 
 /// Timeout of a membership change as a whole.

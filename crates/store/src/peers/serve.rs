@@ -178,3 +178,23 @@ fn why(error: RaftError<Types>) -> String {
         RaftError::APIError(never) => match never {},
     }
 }
+
+impl Inner {
+    /// Refuses the log and the elections of others while this server leads as the only voter. Then its directory is from before they
+    /// joined, and it has committed entries of its own in the place of theirs: neither log may replace the other.
+    fn check_not_forked(&self, from: u64) -> Result<(), String> {
+        let is_alone = {
+            let view = self.view.borrow();
+            view.leads && view.voters().count() == 1
+        };
+        if !is_alone || self.shared.was_removed(from) {
+            return Ok(());
+        }
+        let why = format!(
+            "the directory of server {} is from before server {from} joined: move `server` and `member.json` out of its data directory, and join again",
+            self.config.member.id
+        );
+        self.fork_reported.call_once(|| tracing::error!("{why}"));
+        Err(why)
+    }
+}

@@ -1,27 +1,24 @@
 //! One call of a webhook: an AdmissionReview there, its response back.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
 use http::header::{ACCEPT, CONTENT_TYPE};
 use serde_json::{Value, json};
-use skep_api::{OperationType, Webhook};
-use skep_http::{FetchError, Options, Trust};
+use skep_api::OperationType;
+use skep_http::FetchError;
 
-use super::{failing, hook::Hook};
+use super::{address::address, failing, hook::Hook};
 use crate::{
     dynamic_admission::{
         request::{Request, admission_request},
         text::{message, printable},
     },
     failure::Failure,
-    outbound::{self, Route, conversion::Converter},
+    outbound::{self, conversion::Converter},
     streams::Streams,
 };
-
-/// Room for the request's two objects, which many webhooks echo, and a patch.
-const ANSWER_BYTES_MAX: usize = 8 << 20;
 
 const WARNINGS_MAX: usize = 16;
 const WARNING_CHARS_MAX: usize = 256;
@@ -105,17 +102,6 @@ async fn post(streams: &Arc<Streams>, hook: &Hook, review: &Value) -> Result<Web
         }
         _ => Err("`response.uid` must repeat `request.uid`".to_owned()),
     }
-}
-
-pub(super) fn address(webhook: &Webhook) -> (String, Route, Options) {
-    let config = &webhook.client_config;
-    let (url, route) = Route::of_webhook(config);
-    let options = Options {
-        trust: Trust::of_bundle(config.ca_pem().unwrap_or_default()),
-        timeout: Duration::from_secs(webhook.timeout_seconds.unsigned_abs().into()),
-        body_bytes_max: ANSWER_BYTES_MAX,
-    };
-    (url, route, options)
 }
 
 fn admission_review(hook: &Hook, request: &Request<'_>, object: &Value, old: &Value) -> Value {

@@ -8,7 +8,7 @@ use skep_proto::Part;
 use skep_sys::Locked;
 
 use super::{
-    call::address,
+    address::address,
     hook::{Hook, named},
 };
 use crate::{outbound, streams::Streams};

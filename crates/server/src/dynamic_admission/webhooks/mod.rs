@@ -1,5 +1,6 @@
 //! Admission webhooks: finds those that a request concerns, and calls them.
 
+mod address;
 mod call;
 mod failing;
 mod hook;

@@ -21,7 +21,8 @@ pub(super) enum Way {
     Hung,
     Full,
     ReadOnly,
-    OneWay,
+    /// Sends, and receives nothing.
+    Deaf,
     Flapping,
     /// Drops packets of full size.
     Narrow,
@@ -43,7 +44,7 @@ impl Cell {
         let parts = [
             Skep, Netd, Proxy, Dockerd, Containerd, Shim, DataDisk, ClassDisk, Link,
         ];
-        let ways = [Dead, Hung, Full, ReadOnly, OneWay, Flapping, Narrow];
+        let ways = [Dead, Hung, Full, ReadOnly, Deaf, Flapping, Narrow];
         let cells = parts.into_iter().flat_map(|part| ways.map(|way| Self(part, way)));
         cells
             .filter(|cell| cell.fault().is_some() && (machines > 1 || cell.0 != Link))
@@ -79,7 +80,7 @@ impl Cell {
             ),
             _ if part != Part::Link => None,
             (Way::Dead, ..) => fault("ip link set $WIRE down", "ip link set $WIRE up"),
-            (Way::OneWay, ..) => fault(
+            (Way::Deaf, ..) => fault(
                 "tc qdisc add dev $WIRE root pfifo limit 0",
                 "tc qdisc del dev $WIRE root",
             ),
