@@ -26,6 +26,14 @@ const LIMIT: Duration = Duration::from_secs(10);
 const ATTEMPT_LIMIT: Duration = Duration::from_secs(5);
 
 impl Store {
+    /// Whether this server's disk has room for a small entry. Only a leader refuses entries, and any server may come to lead.
+    ///
+    /// # Errors
+    /// [`ProposeError::NoSpace`] if it has not.
+    pub fn check_space(&self) -> Result<(), ProposeError> {
+        self.inner().check_free_space(0)
+    }
+
     /// Proposes an entry; returns one outcome for each of its changes, once they are committed and applied. Concurrent
     /// proposals are batched. A server that is not the leader forwards the entry, numbered so that a retransmission after a
     /// change of leader is applied once.
@@ -201,7 +209,7 @@ impl Inner {
         Ok(())
     }
 
-    pub(crate) fn check_free_space(&self, bytes: usize) -> Result<(), ProposeError> {
+    fn check_free_space(&self, bytes: usize) -> Result<(), ProposeError> {
         let config = &self.config;
         let needed = config.free_bytes_min;
         match space::free_bytes(&config.dir) {

@@ -4,18 +4,6 @@ use std::path::Path;
 
 use nix::sys::statvfs::statvfs;
 
-use crate::{ProposeError, Store};
-
-impl Store {
-    /// Whether this server's disk has room for a small entry. Only a leader refuses entries, and any server may come to lead.
-    ///
-    /// # Errors
-    /// [`ProposeError::NoSpace`] if it has not.
-    pub fn check_space(&self) -> Result<(), ProposeError> {
-        self.inner().check_free_space(0)
-    }
-}
-
 /// Formats bytes as MiB, such as `24.0 MiB`.
 pub(crate) fn mib(bytes: u64) -> String {
     let tenths = u128::from(bytes) * 10 / (1 << 20);
@@ -31,6 +19,7 @@ pub(crate) fn free_bytes(dir: &Path) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::ProposeError;
 
     #[test]
     fn people_read_sizes_in_mebibytes() {
