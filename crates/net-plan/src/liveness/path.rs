@@ -9,6 +9,10 @@ const IN_FLIGHT: u32 = 8;
 /// Separate gaps in the window that make a path lossy: about a tenth of the probes. An outage is one gap, however long.
 const GAPS_MAX: u32 = 12;
 
+/// A link that flaps has few gaps, and long ones: so many, with a fifth of the probes, make a path lossy too.
+const FLAPS_MAX: u32 = 3;
+const FLAPPED_PROBES_MAX: u32 = 24;
+
 /// A lossy path is good again once this many probes have at most one gap.
 const RECOVERY: u32 = 64;
 
@@ -85,7 +89,8 @@ impl Path {
         let settled = self.lost >> IN_FLIGHT;
         let gaps = settled & !(settled >> 1);
         if !self.is_lossy {
-            self.is_lossy = gaps.count_ones() >= GAPS_MAX;
+            let flaps = gaps.count_ones() >= FLAPS_MAX && settled.count_ones() >= FLAPPED_PROBES_MAX;
+            self.is_lossy = flaps || gaps.count_ones() >= GAPS_MAX;
         } else if (gaps & ((1 << RECOVERY) - 1)).count_ones() <= 1 {
             self.is_lossy = false;
             self.lost &= (1 << IN_FLIGHT) - 1;
@@ -142,13 +147,20 @@ mod tests {
     #[test]
     fn paths_are_judged_within_a_hundred_probes() {
         type Passes = fn(u16, bool) -> bool;
-        let cases: [(&str, u16, Passes, (bool, bool)); 8] = [
+        let cases: [(&str, u16, Passes, (bool, bool)); 10] = [
             ("good", 0, |_, _| true, (false, false)),
             ("far", 5, |_, _| true, (false, false)),
             ("dead", 0, |_, _| false, (false, false)),
             ("an outage", 0, |at, _| !(10..70).contains(&at), (false, false)),
             ("loses 4 %", 0, |at, _| at % 25 != 0, (false, false)),
             ("loses 20 %", 0, |at, _| at % 5 != 0, (true, false)),
+            ("flaps", 0, |at, _| at % 20 < 8, (true, false)),
+            (
+                "two outages",
+                0,
+                |at, _| !(10..30).contains(&at) && !(50..70).contains(&at),
+                (false, false),
+            ),
             ("narrow", 0, |_, is_large| !is_large, (false, true)),
             ("narrow and far", 2, |_, is_large| !is_large, (false, true)),
         ];
