@@ -72,7 +72,9 @@ async function add() {
   ];
   const submit = async () => {
     const values = { kind, url, to, authorization, site };
-    await save(name.value, Object.fromEntries(Object.entries(values).map(([key, input]) => [key, input.value])));
+    const keys = Object.fromEntries(Object.entries(values).map(([key, input]) => [key, input.value]));
+    await send("POST", "api/receivers/", keys);
+    await save(name.value, keys);
     await test(name.value).catch((error) => {
       throw new Error(`It is saved, but: ${messageOf(error)}`);
     });

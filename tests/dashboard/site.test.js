@@ -2,6 +2,8 @@
 
 /** @import { Page } from "playwright-core" */
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
 import { after, before, describe, it } from "node:test";
 import { isDeepStrictEqual } from "node:util";
 import { skep } from "../browser/programs.js";
@@ -13,6 +15,7 @@ const TASKS = {
   "finds what needs attention": findsProblems,
   "sees the storage": seesStorage,
   "sees the fleet if allowed": seesFleet,
+  "sets up a receiver if allowed": setsUpReceiver,
   "edits an object": edits,
   "deletes data": deletes,
 };
@@ -97,6 +100,37 @@ async function seesFleet({ page, isAdmin, look }) {
   await sees(page, "tr", /leedsHealthyshop.*Healthy0.18.01\/1.* ago/);
   await sees(page, "tr", /bathWaiting.*never/);
   await look("fleet");
+}
+
+/** @param {Task} task */
+async function setsUpReceiver({ page, isAdmin, look }) {
+  await sees(page, "h1", "Overview");
+  if (!isAdmin) {
+    assert.equal(await page.locator("aside a", { hasText: "Notifications" }).count(), 0);
+    return assert.match(await answer(page, "receivers"), /Forbidden/);
+  }
+  /** @type {string[]} */
+  const paths = [];
+  const receiver = createServer((request, response) => response.end(void paths.push(request.url ?? "")));
+  await once(receiver.listen(0, "127.0.0.1").unref(), "listening");
+  const origin = `http://127.0.0.1:${/** @type {import("node:net").AddressInfo} */ (receiver.address()).port}`;
+  await openView(page, "Notifications");
+  await activate(page, "button", "Add a receiver");
+  await enter(page, "Name", "phone");
+  await enter(page, "URL", "no-url");
+  await activate(page, "button", "Save and send a test");
+  await sees(page, "dialog [role=alert]", "url: write a URL");
+  await enter(page, "URL", `${origin}/s3cret`);
+  await activate(page, "button", "Save and send a test");
+  await sees(page, "[role=status]", "A test has arrived at phone.");
+  assert.match(paths.join("\n"), /^\/s3cret\?title=.*a\+test/m);
+  await sees(page, "tr", `phonentfy${origin}`);
+  assert.doesNotMatch(await answer(page, "receivers"), /s3cret/);
+  await look("notifications");
+  await activate(page, "button", "Remove phone");
+  await activate(page, "button", "Remove");
+  await sees(page, ".card", "Nobody is told of findings.");
+  receiver.close();
 }
 
 /** @param {Task} task */

@@ -9,6 +9,9 @@ use crate::{Code, Severity};
 
 const TEXT_CHARS_MAX: usize = 400;
 
+/// Begins the subject of a receiver.
+const RECEIVER: &str = "receiver/";
+
 /// Something that needs a person. From a server of 1.0.0 it has only a problem and a remedy.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
@@ -50,6 +53,8 @@ pub enum Subject<'a> {
     Cluster,
     /// A server, by its name.
     Server(&'a str),
+    /// A receiver of findings, by its name.
+    Receiver(&'a str),
     /// An object.
     Object(Kind, ObjectKey),
 }
@@ -70,6 +75,9 @@ impl Finding {
     ) -> Self {
         let (subject, machine, object) = match subject {
             Subject::Cluster => ("cluster".to_owned(), String::new(), None),
+            Subject::Receiver(name) => (format!("{RECEIVER}{name}"), String::new(), None),
+            // A server that no other can join has no name.
+            Subject::Server("") => ("server".to_owned(), String::new(), None),
             Subject::Server(name) => (format!("server/{name}"), name.to_owned(), None),
             Subject::Object(kind, key) => {
                 let machine = String::from_iter((kind == Kind::Node).then_some(key.name.as_str()));
@@ -92,6 +100,13 @@ impl Finding {
     pub fn id(&self) -> String {
         let id = format!("{} {} {}", self.code, self.subject, self.part);
         id.trim_end().to_owned()
+    }
+
+    /// The name of the receiver that it is about.
+    pub(crate) fn receiver(&self) -> Option<&str> {
+        self.subject
+            .strip_prefix(RECEIVER)
+            .filter(|_| self.code == Code::ReceiverFailing.name())
     }
 
     /// Its place in the order of causes and effects; codes of later releases come last.

@@ -7,7 +7,7 @@ use skep_api::Time;
 use crate::{Code, Finding};
 
 /// A finding that returns within this time has not ended.
-const END_AFTER: Duration = Duration::from_secs(30);
+pub(crate) const END_AFTER: Duration = Duration::from_secs(30);
 
 /// The findings that a server has lately seen.
 #[derive(Debug, Default)]
@@ -65,4 +65,10 @@ impl History {
     pub fn has_ended(&self, id: &str, uptime: Duration) -> bool {
         uptime >= END_AFTER && !self.seen.contains_key(id)
     }
+}
+
+/// The time so long ago, and not before the epoch.
+pub(crate) fn before(now: Time, duration: Duration) -> Time {
+    let millis = i64::try_from(duration.as_millis()).unwrap_or(i64::MAX);
+    Time::from_millis(now.as_millis().saturating_sub(millis).max(0))
 }

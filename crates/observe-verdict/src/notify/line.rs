@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::{Channel, Notice};
-use crate::{Code, Finding};
+use crate::Finding;
 
 /// Between heartbeats, and between repetitions for Alertmanager.
 const REPEAT_EVERY: Duration = Duration::from_mins(1);
@@ -43,8 +43,7 @@ impl Line {
         let is_repeated = self.failures > 0 || has_waited(REPEAT_EVERY);
         let is_excused = |finding: &Finding| {
             finding.silenced_until.is_some()
-                || (finding.code == Code::ReceiverFailing.name()
-                    && heartbeats.contains(&finding.part.as_str()))
+                || finding.receiver().is_some_and(|name| heartbeats.contains(&name))
         };
         match channel {
             Channel::Heartbeat => is_repeated && findings.iter().all(is_excused),

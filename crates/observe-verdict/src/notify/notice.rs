@@ -29,7 +29,7 @@ pub struct Ended {
     /// As it began.
     #[serde(flatten)]
     pub finding: Finding,
-    /// When it had stayed away for 30 s.
+    /// When it was last seen, roughly.
     pub until: Time,
 }
 

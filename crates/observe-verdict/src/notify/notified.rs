@@ -9,7 +9,10 @@ use serde::{Deserialize, Serialize};
 use skep_api::Time;
 
 use super::{Ended, Notice};
-use crate::{Code, Finding, History};
+use crate::{
+    Finding, History,
+    history::{END_AFTER, before},
+};
 
 /// Past this number, the findings whose codes come last are dropped: one namespace's workloads never hide a machine's fault.
 const ENTRIES_MAX: usize = 100;
@@ -29,6 +32,7 @@ struct Entry {
     /// As it was when it had lasted. Later words would be news to nobody.
     finding: Finding,
     ended: Option<Time>,
+    is_silenced: bool,
     /// For each receiver that has heard of it: whether that included its end.
     heard: BTreeMap<String, bool>,
 }
@@ -47,7 +51,7 @@ impl Notified {
         self.serial
     }
 
-    /// Follows a verdict that `history` has recorded. A silenced finding neither begins nor ends.
+    /// Follows a verdict that `history` has recorded. A finding that outlasts its silence is news again.
     pub fn follow(
         &mut self,
         findings: &[Finding],
@@ -56,7 +60,15 @@ impl Notified {
         uptime: Duration,
         now: Time,
     ) {
-        let before = self.entries.clone();
+        let earlier = self.entries.clone();
+        for finding in findings {
+            if let Some(entry) = self.entries.get_mut(&finding.id()) {
+                if entry.is_silenced && finding.silenced_until.is_none() {
+                    entry.heard.clear();
+                }
+                entry.is_silenced = finding.silenced_until.is_some();
+            }
+        }
         let lasting = findings
             .iter()
             .filter(|one| one.silenced_until.is_none() && history.has_lasted(one, uptime));
@@ -71,7 +83,7 @@ impl Notified {
         }
         self.entries.retain(|id, entry| {
             if history.has_ended(id, uptime) {
-                entry.ended.get_or_insert(now.whole_secs());
+                entry.ended.get_or_insert(before(now, END_AFTER).whole_secs());
             }
             entry.heard.retain(|name, _| receivers.contains(name.as_str()));
             !receivers.is_empty()
@@ -86,7 +98,7 @@ impl Notified {
         for (_, id) in ranked.iter().skip(ENTRIES_MAX) {
             self.entries.remove(id);
         }
-        self.serial += u64::from(self.entries != before);
+        self.serial += u64::from(self.entries != earlier);
     }
 
     /// What a receiver has yet to hear, beside all findings that are open.
@@ -119,9 +131,9 @@ impl Notified {
 }
 
 impl Entry {
-    /// A receiver is not told that it could not be reached.
+    /// A receiver is not told that it could not be reached, and of a silenced finding only the end.
     fn concerns(&self, receiver: &str) -> bool {
-        self.finding.code != Code::ReceiverFailing.name() || self.finding.part != receiver
+        self.finding.receiver() != Some(receiver) && (self.ended.is_some() || !self.is_silenced)
     }
 
     fn is_news_to(&self, receiver: &str) -> bool {

@@ -7,6 +7,8 @@ use skep_controllers::SYSTEM_NAMESPACE;
 use skep_state::State;
 use url::{Host, Url};
 
+const KEYS: [&str; 7] = ["kind", "url", "authorization", "ca.crt", "to", "from", "site"];
+
 /// A receiver of findings. It has no `Debug`, which would show its credentials.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Receiver {
@@ -93,9 +95,13 @@ impl Receiver {
     pub fn of_secret(secret: &Secret, site: &str) -> Option<(String, Result<Self, ReceiverError>)> {
         let name = &secret.metadata.name;
         let read = || match name.strip_prefix(Self::SECRET_PREFIX) {
+            Some(name) if secret.data.keys().any(|key| !KEYS.contains(&key.as_str())) => {
+                let problem = "a key is unknown: write kind, url, authorization, ca.crt, to, from and site";
+                (name.to_owned(), Err(ReceiverError { key: "data", problem }))
+            }
             Some(name) => (name.to_owned(), Self::parse(&|key| secret.text(key), site)),
             None => {
-                let problem = "begin the Secret's name with notify-";
+                let problem = "begin the Secret's name with notify-, or delete that Secret";
                 (
                     format!("secret/{name}"),
                     Err(ReceiverError {
@@ -193,7 +199,8 @@ fn url(channel: Channel, text: &str) -> Result<Url, &'static str> {
         .filter(|url| url.host_str().is_some_and(|host| !host.is_empty()));
     if channel != Channel::Email {
         let url = url.filter(|url| ["http", "https"].contains(&url.scheme()));
-        let url = url.ok_or("write a URL that begins with http:// or https://")?;
+        let url =
+            url.ok_or("write a URL that begins with http:// or https://, with a valid host and port")?;
         if channel == Channel::Ntfy && url.path() == "/" {
             return Err("end the URL with the topic, as in https://ntfy.example.com/shop");
         }

@@ -11,7 +11,7 @@ use skep_observe_metrics::summary::{Space, awake_nodes};
 use skep_state::State;
 
 use super::{Findings, parts};
-use crate::{Code, Observed, Subject};
+use crate::{Code, Observed, Subject, history::before};
 
 /// A cloud controller manager that runs initializes a node within this time.
 const INITIALIZATION_MAX: Duration = Duration::from_secs(30);
@@ -80,7 +80,7 @@ fn readiness(findings: &mut Findings, node: &Node, observed: &Observed, now: Tim
     }
     // A server of 1.0.0 passes on its agents' usage, and no evidence.
     let is_heard = fresh.is_some() || (sighting.is_none() && observed.node_disks.contains_key(name));
-    let last_heard = sighting.map(|sighting| parts::before(now, sighting.age));
+    let last_heard = sighting.map(|sighting| before(now, sighting.age));
     if !node.is_ready() {
         let changed = ready(node).and_then(|ready| ready.last_transition_time);
         let (code, since) = if is_heard {

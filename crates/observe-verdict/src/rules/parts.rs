@@ -6,7 +6,7 @@ use skep_api::{Time, duration::human};
 use skep_proto::{Fault, Part};
 
 use super::Findings;
-use crate::{Code, Sighting, Subject};
+use crate::{Code, Sighting, Subject, history::before};
 
 pub(super) fn judge(
     findings: &mut Findings,
@@ -15,33 +15,44 @@ pub(super) fn judge(
     sighting: &Sighting,
     now: Time,
 ) {
-    let role = match subject {
-        Subject::Server(_) => "server",
-        _ => "node",
+    let is_server = matches!(subject, Subject::Server(_));
+    let (owner, machine) = match machine {
+        "" => ("the server".to_owned(), "its machine"),
+        name if is_server => (format!("server {name}"), name),
+        name => (format!("node {name}"), name),
     };
     for fault in &sighting.evidence.faults {
+        let Fault { name, why, .. } = fault;
         let lasted = Duration::from_millis(fault.for_millis).saturating_add(sighting.age);
-        let (code, part, remedy) = explain(fault, machine);
-        let problem = match fault.why.as_str() {
-            "" => format!(
-                "{role} {machine}: {part} has given no sign of work for {}",
-                human(lasted)
-            ),
-            why => format!("{role} {machine}: {part}: {why}"),
+        // Whichever server has called, the finding about a receiver or a webhook is the same.
+        let finding = match fault.part() {
+            Part::Receiver if is_server => {
+                let remedy = format!("mend it, and send a test: skep status notify {name}");
+                findings.add(
+                    Code::ReceiverFailing,
+                    Subject::Receiver(name),
+                    format!("the receiver {name}: {why}"),
+                    remedy,
+                )
+            }
+            Part::Webhook if is_server => {
+                let problem = format!("the webhook {name}: {why}");
+                let remedy = "repair it, or delete its configuration";
+                findings
+                    .add(Code::WebhookFailing, Subject::Cluster, problem, remedy)
+                    .of_part(name)
+            }
+            _ => {
+                let (code, part, remedy) = explain(fault, machine);
+                let problem = match why.as_str() {
+                    "" => format!("{owner}: {part} has given no sign of work for {}", human(lasted)),
+                    why => format!("{owner}: {part}: {why}"),
+                };
+                findings.add(code, subject.clone(), problem, remedy).of_part(name)
+            }
         };
-        // Whichever server notifies, the finding is the same.
-        let subject = match fault.part() {
-            Part::Webhook | Part::Receiver => Subject::Cluster,
-            _ => subject.clone(),
-        };
-        let finding = findings.add(code, subject, problem, remedy);
-        finding.of_part(&fault.name).began(Some(before(now, lasted)));
+        finding.began(Some(before(now, lasted)));
     }
-}
-
-pub(super) fn before(now: Time, duration: Duration) -> Time {
-    let millis = i64::try_from(duration.as_millis()).unwrap_or(i64::MAX);
-    Time::from_millis(now.as_millis().saturating_sub(millis).max(0))
 }
 
 /// The code, the part's name in a sentence, and the remedy. A remedy quotes nothing from the evidence: a node writes that.
@@ -94,17 +105,7 @@ fn explain(fault: &Fault, machine: &str) -> (Code, String, String) {
             "its log".into(),
             format!("free some space on {machine}: the server then goes on by itself"),
         ),
-        Part::Webhook => (
-            Code::WebhookFailing,
-            format!("the webhook {name}"),
-            "repair it, or delete its configuration".into(),
-        ),
-        Part::Receiver => (
-            Code::ReceiverFailing,
-            format!("the receiver {name}"),
-            "`skep status notify` lists the receivers, and tests one by its name".into(),
-        ),
-        Part::Task | Part::Unspecified => (
+        Part::Task | Part::Webhook | Part::Receiver | Part::Unspecified => (
             Code::TaskFailing,
             format!("`{name}`"),
             format!("delete the pod of a driver or plug-in; for a loop of skep, restart it, and {log}"),

@@ -7,7 +7,7 @@ use skep_controllers::incidents;
 use skep_state::State;
 
 use super::{Findings, parts};
-use crate::{Code, Finding, Observed, Server, Subject};
+use crate::{Code, Finding, Observed, Server, Subject, history::before};
 
 pub(super) fn judge(findings: &mut Findings, state: &State, observed: &Observed, now: Time) {
     let first = findings.0.len();
@@ -103,7 +103,7 @@ fn members(findings: &mut Findings, servers: &[Server], now: Time) {
             let remedy =
                 format!("check its disk, and read its log; to replace it: skep member remove {name}");
             let finding = findings.add(Code::ServerStalled, subject, problem, remedy);
-            finding.began(Some(parts::before(now, stalled)));
+            finding.began(Some(before(now, stalled)));
         } else if !server.is_reached {
             let remedy = match server.fresh() {
                 Some(_) => "it has run within the last 30 s: if it still does, check its clock, disk, load and address".to_owned(),

@@ -3,8 +3,8 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use skep_api::{
-    Condition, CronJob, Job, Kind, Node, Object, ObjectKey, Pod, PodPhase, Resource, ResourceHealthStatus,
-    Time, duration::human, health::Health, rollout, stack::Ending,
+    Condition, ConditionStatus, CronJob, Deployment, Job, Kind, Node, Object, ObjectKey, Pod, PodPhase,
+    Resource, ResourceHealthStatus, Time, duration::human, health::Health, rollout, stack::Ending,
 };
 use skep_net_plan::attachment::ATTACHED;
 use skep_observe_metrics::summary::{is_failing, is_suspended};
@@ -82,15 +82,16 @@ fn replicated(findings: &mut Findings, state: &State, now: Time) {
     findings.0.extend(gated.0);
 }
 
-/// A workload that has been available is no longer starting, however young it is.
+/// A Deployment says whether it is rolling out, which with `Recreate` takes all its pods. For other kinds, only their age tells.
 fn workload_code(workload: &Object, now: Time) -> Code {
-    let created = workload.meta().creation_timestamp;
-    let is_young = created.is_some_and(|created| now.since(created) < WORKLOAD_START);
-    let has_served = match workload {
-        Object::Deployment(one) => Condition::find(&one.status.conditions, "Progressing")
-            .is_some_and(|it| it.reason == "NewReplicaSetAvailable"),
-        _ => false,
-    };
+    let progressing = Deployment::from_object(workload)
+        .and_then(|one| Condition::find(&one.status.conditions, "Progressing"));
+    let has_served = progressing.is_some_and(|condition| condition.reason == "NewReplicaSetAvailable");
+    let rolling = progressing.filter(|condition| condition.status == ConditionStatus::True);
+    let began = rolling
+        .and_then(|condition| condition.last_update_time)
+        .max(workload.meta().creation_timestamp);
+    let is_young = began.is_some_and(|began| now.since(began) < WORKLOAD_START);
     match workload.availability() {
         _ if is_young && !has_served && workload.health() != Health::Failed => Code::WorkloadStarting,
         Some((0, _)) => Code::WorkloadDown,

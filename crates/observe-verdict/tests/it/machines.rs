@@ -169,6 +169,19 @@ fn a_full_disk_is_named_although_the_state_says_that_all_is_well() {
 }
 
 #[test]
+fn a_receiver_is_a_subject_of_its_own_if_a_server_reports_it() {
+    let found = with(Vec::new(), |observed| {
+        let fault = [(Part::Receiver, "phone", "refused")];
+        observed.servers[1].sighting = Some(seen(0, &fault));
+        observed.nodes.insert("b".to_owned(), seen(0, &fault));
+    });
+    assert_eq!(
+        ids(&found),
+        ["TaskFailing node/b phone", "ReceiverFailing receiver/phone"]
+    );
+}
+
+#[test]
 fn a_voter_that_answers_and_stores_nothing_does_not_count() {
     let found = with(Vec::new(), |observed| {
         observed.servers[2].stalled = Some(Duration::from_secs(45));

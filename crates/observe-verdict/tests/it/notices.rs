@@ -133,7 +133,7 @@ fn a_server_that_restarts_or_takes_over_repeats_nothing_and_ends_nothing_early()
 }
 
 #[test]
-fn a_silenced_finding_neither_begins_nor_ends() {
+fn a_silenced_finding_is_told_to_nobody_until_its_silence_ends() {
     let mut server = Server::new();
     let lost = [finding(Code::NodeSilent, "m2")];
     let mut silenced = lost.clone();
@@ -141,6 +141,8 @@ fn a_silenced_finding_neither_begins_nor_ends() {
     assert_eq!(server.pass(600, &silenced), NOTHING);
     assert_eq!(server.pass(5, &lost).len(), 1);
     assert_eq!(server.pass(600, &silenced), NOTHING);
+    assert_eq!(server.notified.notice("newcomer", "shop"), Notice::new("shop"));
+    assert_eq!(server.pass(600, &lost), ["shop: NodeSilent node/m2"]);
 }
 
 #[test]
@@ -167,11 +169,7 @@ fn the_leader_speaks_and_without_one_the_first_server_that_is_heard() {
 
 #[test]
 fn a_heartbeat_needs_a_verdict_that_is_ok_but_for_heartbeats() {
-    let failing = |receiver| {
-        let mut finding = Finding::new(Code::ReceiverFailing, Subject::Cluster, "", "");
-        finding.of_part(receiver);
-        finding
-    };
+    let failing = |receiver| Finding::new(Code::ReceiverFailing, Subject::Receiver(receiver), "", "");
     let mut line = Line::default();
     let is_due = |line: &Line, findings: &[Finding], seconds| {
         line.is_due(

@@ -55,7 +55,7 @@ fn a_wrong_key_is_named_without_its_value() {
     let errors = changes.map(|(keys, change)| parse(&[&[change], keys].concat()).err().unwrap() + "\n");
     expect![[r#"
         kind: write webhook, alertmanager, ntfy, email or heartbeat
-        url: write a URL that begins with http:// or https://
+        url: write a URL that begins with http:// or https://, with a valid host and port
         url: leave out the user and the password, and give the header Authorization instead
         authorization: write one line of ASCII, such as `Bearer TOKEN`
         ca.crt: give certificates in PEM
@@ -65,6 +65,16 @@ fn a_wrong_key_is_named_without_its_value() {
         to: write e-mail addresses, separated by commas
     "#]]
     .assert_eq(&errors.concat());
+}
+
+#[test]
+fn a_misspelled_key_is_no_receiver() {
+    let mut secret = skep_test_kit::secret("notify-phone")
+        .data("autorization", "eA==")
+        .build();
+    Receiver::SECRET_TYPE.clone_into(&mut secret.r#type);
+    let (name, receiver) = Receiver::of_secret(&secret, "m1").unwrap();
+    assert_eq!((name.as_str(), receiver.err().unwrap().key), ("phone", "data"));
 }
 
 #[test]

@@ -66,17 +66,18 @@ fn a_pod_that_has_been_ready_gets_less_time_and_a_gated_one_any() {
 }
 
 #[test]
-fn a_workload_is_starting_until_it_has_served_or_is_five_minutes_old() {
+fn a_rollout_is_starting_until_it_has_served_or_stands_still_for_five_minutes() {
     let code = |available: i32, reason: &str, seconds| {
-        let progressing = json!({ "type": "Progressing", "status": "True", "reason": reason });
+        let progressing =
+            json!({ "type": "Progressing", "status": "True", "reason": reason, "lastUpdateTime": at(1000) });
         let status = json!({
             "observedGeneration": 1, "replicas": 2, "updatedReplicas": 2, "availableReplicas": available, "conditions": [progressing],
         });
         let web = object::<Deployment>("web", json!({ "spec": { "replicas": 2 }, "status": status }));
         judge([web], seconds).remove(0).code
     };
-    assert_eq!(code(0, "ReplicaSetUpdated", 299), "WorkloadStarting");
-    assert_eq!(code(0, "ReplicaSetUpdated", 300), "WorkloadDown");
+    assert_eq!(code(0, "ReplicaSetUpdated", 1299), "WorkloadStarting");
+    assert_eq!(code(0, "ReplicaSetUpdated", 1300), "WorkloadDown");
     assert_eq!(code(0, "NewReplicaSetAvailable", 10), "WorkloadDown");
     assert_eq!(code(1, "NewReplicaSetAvailable", 10), "WorkloadDegraded");
 }

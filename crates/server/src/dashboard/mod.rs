@@ -108,7 +108,7 @@ async fn route(dashboard: &Arc<Dashboard>, request: &Parts, body: Incoming) -> R
         }
         (&Method::POST, Some("edit")) => edit::answer(&dashboard.authorizer, request, body).await?,
         (&Method::POST, Some(name)) if name.starts_with("receivers/") => {
-            receivers::test(dashboard, request, &name["receivers/".len()..]).await?
+            receivers::test(dashboard, request, &name["receivers/".len()..], body).await?
         }
         (&Method::POST, Some(name)) => {
             let step = name.strip_prefix("session").ok_or_else(not_found)?;

@@ -102,14 +102,11 @@ fn each_receiver_hears_of_a_finding_once_and_of_its_end_also_after_an_outage() {
     );
     let heartbeats = heard(&site, "/alive").len();
     site.until(1, "skep status | grep 'the receiver mail'");
-    site.ok(1, "skep status silence ReceiverFailing --for 1h; skep status silence RouteBroken ingress/default/shop --for 1h");
-    site.ok(1, "skep status --check | grep 'silenced for .*: Ingress default/shop'; skep status silence RouteBroken ingress/default/shop --end");
+    site.ok(1, "skep status silence ReceiverFailing receiver/mail --for 1h");
+    site.ok(1, "skep status | grep 'silenced for .*: the receiver mail'; skep status silence ReceiverFailing receiver/mail --end");
     site.stop(1);
     assert!(site.up(1, "skep up"));
-    assert!(
-        heard(&site, "/alive").len() <= heartbeats + 1,
-        "at most one, while all was silenced"
-    );
+    assert_eq!(heard(&site, "/alive").len(), heartbeats);
 
     site.until(1, "skep delete ingress shop");
     until_outside(

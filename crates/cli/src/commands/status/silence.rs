@@ -84,7 +84,12 @@ pub(super) async fn run(args: &SilenceArgs, ctx: &Context) -> anyhow::Result<Exi
             let mut findings = attention.findings.iter().chain(&attention.silenced);
             if attention.total == attention.findings.len() && !findings.any(|finding| silence.covers(finding))
             {
-                ctx.warn(format_args!("there is no finding {name} at the moment"));
+                let mut all = attention.findings.iter().chain(&attention.silenced);
+                let similar = all.find(|finding| finding.code == code);
+                let hint = String::from_iter(
+                    similar.map(|finding| format!("; there is one about {}", finding.subject)),
+                );
+                ctx.warn(format_args!("there is no finding {name} at the moment{hint}"));
             }
             silences.push(silence);
             format!("{name} is silenced for {}\n", duration::human(length))
