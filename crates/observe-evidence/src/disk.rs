@@ -41,7 +41,7 @@ const BLOCK: [u8; 4096] = [0; _];
 const BYTES_MIN: u64 = 32 << 20;
 const INODES_MIN: u64 = 1000;
 
-/// What a directory is needed for.
+/// The access that a directory has to allow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Need {
     /// It only has to answer.
@@ -82,7 +82,7 @@ struct Space {
 }
 
 impl DiskWatch {
-    /// It enters the ledger with its first round.
+    /// The disk enters the ledger with the first round.
     pub fn new(ledger: Ledger) -> Self {
         Self {
             ledger,

@@ -66,7 +66,7 @@ impl Code {
         (meaning, remedy)
     }
 
-    /// How long a finding lasts before anybody is told.
+    /// The minimum age of a finding before receivers are notified.
     pub fn hold(self) -> Duration {
         match self {
             // The machine has missed several checks already.

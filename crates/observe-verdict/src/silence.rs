@@ -22,7 +22,7 @@ pub struct Silence {
     pub subject: String,
     /// A clock that is set back does not prolong the silence.
     pub from: Time,
-    /// Its end.
+    /// When the silence expires.
     pub until: Time,
 }
 

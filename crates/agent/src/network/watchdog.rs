@@ -28,7 +28,7 @@ pub(super) struct Watchdog {
 }
 
 impl Watchdog {
-    /// How a child that [hangs](Self::hung) has failed.
+    /// The failure message for a child that [hangs](Self::hung).
     pub(super) const HUNG: &str = "has stopped answering, and was killed";
 
     pub(super) fn new(ledger: &Ledger, part: Part) -> Self {

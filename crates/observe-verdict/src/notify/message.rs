@@ -15,7 +15,7 @@ const NTFY_BYTES_MAX: usize = 4000;
 /// Alertmanager ends an alert that is not sent again. A link that is down should not pass for a recovery.
 const ALERT_LIFETIME: Duration = Duration::from_hours(24);
 
-/// What to send.
+/// The request or e-mail that delivers a notice.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Message {
     /// A `POST`.

@@ -12,7 +12,7 @@ const KEYS: [&str; 7] = ["kind", "url", "authorization", "ca.crt", "to", "from",
 /// A receiver of findings. It has no `Debug`, which would show its credentials.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Receiver {
-    /// Its protocol.
+    /// The delivery protocol.
     pub channel: Channel,
     /// `http` or `https`; for e-mail `smtp` or `smtps`.
     pub url: Url,
