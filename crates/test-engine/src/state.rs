@@ -32,7 +32,7 @@ pub enum Hang {
 #[derive(Default)]
 pub(crate) struct Pauses {
     pub(crate) paused: BTreeSet<String>,
-    /// How many of the next pauses fail.
+    /// The number of further calls to pause that fail.
     pub(crate) failures: u32,
 }
 
@@ -43,7 +43,7 @@ pub(crate) struct State {
     pub(crate) outages: watch::Sender<()>,
     pub(crate) away: bool,
     pub(crate) hang: watch::Sender<Hang>,
-    /// What the kernel shows, by process id.
+    /// The simulated processes, by process id.
     pub(crate) processes: BTreeMap<i32, Process>,
     /// `None` for an engine without a part in volumes.
     pub(crate) pauses: Option<Pauses>,

@@ -29,7 +29,7 @@ impl Http {
     }
 }
 
-/// How a server is reached and trusted.
+/// The HTTP options for an ACME server: its trusted roots, and the timeout.
 pub(super) fn options(server: &Server) -> Result<Options, AcmeError> {
     let trust = match &server.roots {
         _ if server.skip_tls_verify => Trust::Any,
