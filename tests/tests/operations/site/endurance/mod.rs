@@ -1,4 +1,4 @@
-//! Three machines under churn and traffic for `SKEP_MINUTES`: no request is lost, and memory, files, disk and rules level off.
+//! Three machines under churn and traffic for `SKEP_MINUTES`: no request is lost, no alarm is raised, and memory, files, disk and rules level off.
 
 mod gauges;
 
@@ -11,7 +11,10 @@ use std::{
 use skep_tests::{SLEEPER, Site, eventually};
 
 use self::gauges::GAUGES;
-use super::traffic::{self, MACHINES, lost_requests, requests};
+use super::{
+    notifications::{heard, start_receiver},
+    traffic::{self, MACHINES, lost_requests, requests},
+};
 
 const ROUND: Duration = Duration::from_secs(40);
 const ROUNDS_PER_DRAIN: u32 = 5;
@@ -31,9 +34,12 @@ fn no_request_is_lost_and_resources_level_off() {
     let minutes =
         env::var("SKEP_MINUTES").map_or(FULL_MINUTES, |text| text.parse().expect("a number of minutes"));
     let site = under_traffic();
+    let _receiver = start_receiver(&site);
+    site.until(1, "skep status notify hook --webhook http://192.168.99.254:8080/hook");
     let end = Instant::now() + Duration::from_mins(minutes);
     let mut readings = Readings::new();
     let mut silent = Vec::new();
+    let mut alarms = Vec::new();
     for round in (1..).take_while(|_| Instant::now() < end) {
         let began = Instant::now();
         let before = requests(&site).len();
@@ -49,12 +55,17 @@ fn no_request_is_lost_and_resources_level_off() {
                 .filter(is_silent)
                 .map(|machine| format!("m{machine} got no answer in round {round}")),
         );
+        alarms.extend(false_alarm(&site, round));
         measure(&site, round, &mut readings);
     }
+    let notices = heard(&site, "/hook").into_iter().filter(|notice| notice["test"] != true);
+    alarms.extend(notices.map(|notice| format!("the receiver has heard: {notice}")));
+    eprintln!("{} false alarms", alarms.len());
     let faults = [
         growths(&readings, minutes >= FULL_MINUTES),
         lost_requests(&site),
         silent,
+        alarms,
     ]
     .concat();
     assert!(faults.is_empty(), "{faults:#?}");
@@ -87,6 +98,15 @@ fn churn(site: &Site, round: u32) {
     );
     let outcome = site.query(machine, &commands);
     assert_eq!(outcome.code, 0, "round {round}: {outcome:?}");
+}
+
+/// Between two rounds nothing is wrong. The servers take turns to say so.
+fn false_alarm(site: &Site, round: u32) -> Option<String> {
+    let machine = MACHINES[round as usize % MACHINES.len()];
+    let status = site.query(machine, "skep status --check");
+    let findings = status.stdout.split("\n\n").next().unwrap_or_default();
+    let alarm = format!("after round {round}, m{machine} says: {findings}{}", status.stderr);
+    (status.code != 0).then_some(alarm).inspect(|alarm| eprintln!("{alarm}"))
 }
 
 fn measure(site: &Site, round: u32, readings: &mut Readings) {
