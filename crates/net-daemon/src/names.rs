@@ -113,6 +113,11 @@ impl Names {
         checked.map_err(|error| format!("its resolver does not answer {name}: {error}"))
     }
 
+    /// See [`Resolver::failing_servers`].
+    pub(crate) async fn failing_servers(&self) -> Vec<std::net::SocketAddr> {
+        self.resolver().1.failing_servers().await
+    }
+
     /// Open sockets would keep the pod's network namespace.
     pub(crate) fn end(&self, uid: &str) {
         self.served.locked().remove(uid).into_iter().for_each(close);

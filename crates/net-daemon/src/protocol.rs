@@ -168,6 +168,8 @@ pub struct NodeReadiness {
 pub enum Report {
     /// Every few seconds: the resolver has answered a query, or why not.
     Checked(Result<(), String>),
+    /// After each check: the name servers outside the cluster that have stopped answering.
+    FailingNameServers(Vec<std::net::SocketAddr>),
     /// The answer to a [`Call`]: a port or 0, or the error in words.
     Done(u64, Result<u16, String>),
     /// A pod is about to receive the addresses of a name, which an EgressPolicy may allow.

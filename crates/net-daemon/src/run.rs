@@ -130,6 +130,8 @@ impl Services {
         while self.node.state().agent_lost.is_none() {
             sleep(CHECK_EVERY).await;
             self.node.report(Report::Checked(self.names.check().await));
+            self.node
+                .report(Report::FailingNameServers(self.names.failing_servers().await));
         }
     }
 

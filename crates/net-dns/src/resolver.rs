@@ -158,6 +158,12 @@ impl Resolver {
         check::query(Arc::new(responder), name).await
     }
 
+    /// The name servers outside the cluster that have answered before, and have failed the queries of pods for some time. Asks
+    /// those again, which may take 5 s.
+    pub async fn failing_servers(&self) -> Vec<SocketAddr> {
+        self.shared.forwarder.failing().await
+    }
+
     fn failed(&self, source: io::Error) -> Error {
         match source.kind() {
             io::ErrorKind::AddrInUse => Error::Taken {

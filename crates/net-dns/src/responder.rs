@@ -17,7 +17,7 @@ const TCP_MAX: usize = u16::MAX as usize;
 /// State shared by all clients.
 pub(crate) struct SharedState {
     cluster: Arc<dyn Cluster>,
-    forwarder: Forwarder,
+    pub(crate) forwarder: Forwarder,
 }
 
 /// Answers the queries of one client.

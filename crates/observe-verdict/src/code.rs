@@ -76,7 +76,8 @@ impl Code {
             | Self::DnsFailing
             | Self::ProxyFailing
             | Self::RoutesFailing
-            | Self::PathMtuTooSmall => Duration::from_secs(10),
+            | Self::PathMtuTooSmall
+            | Self::NameServersFailing => Duration::from_secs(10),
             // A rollout, a reboot or a move causes these, and they pass by themselves.
             Self::NodeShutDown
             | Self::BackupMissing
@@ -154,8 +155,11 @@ codes! {
     PathMtuTooSmall: Critical,
         "Small packets pass between two nodes, and those of full size do not. Large answers hang.",
         "Raise the MTU of the path, or lower that of the pods.";
+    NameServersFailing: Warning,
+        "Pods ask for names outside the cluster, and name servers that have answered before no longer do.",
+        "Check those servers, and the way to them. On a site that is offline on purpose, silence it.";
     TaskFailing: Warning,
-        "A loop within a server or an agent, a CSI driver or a device plug-in has hung. Also a part that this release does not know.",
+        "A loop within a server or an agent, the poll of an application, a CSI driver or a device plug-in has hung. Also a part that this release does not know.",
         "Delete the pod of the driver or plug-in, or restart skep on that machine.";
     ControllerIncident: Critical,
         "A controller has crashed or hung on an object, and has set it aside.",
@@ -230,7 +234,7 @@ codes! {
         "A ready pod has lost a second interface, its carrier or its lease.",
         "Check that network.";
     WorkloadDown: Critical,
-        "A Deployment, StatefulSet or DaemonSet has no available pod.",
+        "A Deployment, StatefulSet or DaemonSet has no available pod. While it starts, only if a pod cannot get its image, or keeps crashing.",
         "Describe the pod that the finding names.";
     WorkloadDegraded: Warning,
         "Such a workload has too few available pods, or its rollout has failed.",

@@ -58,6 +58,8 @@ pub struct Sighting {
     pub clock_ahead_millis: Option<i64>,
     /// Empty from a machine of 1.0.0.
     pub evidence: Arc<Evidence>,
+    /// Of a server that now tells only its time: the age of the last evidence that it has sent, if it ever has.
+    pub evidence_age: Option<Duration>,
 }
 
 impl Sighting {

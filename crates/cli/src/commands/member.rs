@@ -181,12 +181,14 @@ fn table(members: &[MemberInfo]) -> String {
     let mut table = Table::new([
         "NAME", "ID", "ADDRESS", "ROLE", "STATUS", "LAG", "VERSION", "FORMAT",
     ]);
+    let has_leader = members.iter().any(|member| member.lag.is_some());
     for member in members {
         let (status, lag) = match member.lag {
             Some(_) if member.leads => ("Ready", String::new()),
             Some(lag) => ("Ready", lag.to_string()),
-            None if is_stalled(member) => ("Stalled", "<unknown>".to_owned()),
-            None => ("Unreachable", "<unknown>".to_owned()),
+            None if member.version.is_empty() => ("Unreachable", "<unknown>".to_owned()),
+            None if has_leader => ("Stalled", "<unknown>".to_owned()),
+            None => ("NoLeader", "<unknown>".to_owned()),
         };
         table.push([
             member.name.clone(),
@@ -200,11 +202,6 @@ fn table(members: &[MemberInfo]) -> String {
         ]);
     }
     table.render()
-}
-
-/// True for a server that answers, but does not take the leader's log.
-fn is_stalled(member: &MemberInfo) -> bool {
-    member.lag.is_none() && !member.version.is_empty()
 }
 
 fn role(member: &MemberInfo) -> &'static str {

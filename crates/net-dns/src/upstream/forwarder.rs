@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use futures::{StreamExt, stream::FuturesUnordered};
+use futures::{StreamExt, future::join_all, stream::FuturesUnordered};
 use skep_net_plan::dns_config::DnsConfig;
 use skep_sys::Locked;
 use tokio::{
@@ -17,6 +17,7 @@ use tokio::{
 use super::{
     DomainServers, Question,
     cache::{Cache, CachedAnswer},
+    outages::Outages,
     routes::Routes,
     server::Server,
 };
@@ -54,6 +55,7 @@ pub(crate) struct Forwarder {
     own: SocketAddr,
     upstreams: Mutex<Upstreams>,
     cache: Mutex<Cache>,
+    outages: Mutex<Outages>,
     slots: Arc<Semaphore>,
     /// Distinguishes our probe names from those of other nodes.
     token: u64,
@@ -85,6 +87,7 @@ impl Forwarder {
             own,
             upstreams: Mutex::new(upstreams),
             cache: Mutex::default(),
+            outages: Mutex::default(),
             slots: Arc::new(Semaphore::new(IN_FLIGHT_MAX)),
             token: rand::random(),
         }
@@ -96,7 +99,7 @@ impl Forwarder {
         let before = std::mem::replace(&mut upstreams.config, config);
         if before != upstreams.config {
             self.make_routes(&mut upstreams);
-            *self.cache() = Cache::default();
+            self.forget();
         }
     }
 
@@ -128,25 +131,56 @@ impl Forwarder {
         }
         let servers = routes.servers_for(&question.name());
         self.probe(&servers);
+        let addresses = addresses(&servers);
         let answer = if servers.iter().all(|server| server.is_silent()) {
-            let slot = self.slots.clone().try_acquire_owned().ok()?;
-            let question = question.clone();
-            let task = tokio::spawn(async move {
-                let _slot = slot;
-                timeout(ANSWER_TIMEOUT, query_staggered(&servers, &question))
-                    .await
-                    .ok()?
-            });
-            timeout(SILENT_TIMEOUT, task).await.ok()?.ok()?
+            self.query_briefly(servers, question.clone()).await
         } else {
             self.query_with_timeout(&servers, &question).await
         };
-        let answer = Arc::new(answer?);
+        let Some(answer) = answer.map(Arc::new) else {
+            self.outages.locked().failed(&addresses, Instant::now());
+            return None;
+        };
         // The name servers may have changed meanwhile.
         if Arc::ptr_eq(&routes, &self.routes()) {
+            self.outages.locked().answered(addresses, question.clone());
             self.cache().keep(question, answer.clone());
         }
         Some(CachedAnswer { answer, age: 0 })
+    }
+
+    /// The name servers that have an outage. Those that have just failed a pod are asked again; otherwise nothing is sent.
+    pub(crate) async fn failing(&self) -> Vec<SocketAddr> {
+        let retry = async |question: Question| {
+            let servers = self.routes().servers_for(&question.name());
+            // That name may be broken on purpose, by a pod that has its domain.
+            let probe = servers.first().and_then(|server| self.probe_question(server));
+            let questions = [&question].into_iter().chain(&probe);
+            let answers = join_all(questions.map(|one| self.query_with_timeout(&servers, one))).await;
+            if answers.iter().any(Option::is_some) {
+                self.outages.locked().answered(addresses(&servers), question);
+            }
+        };
+        let suspects = self.outages.locked().suspects(Instant::now());
+        join_all(suspects.into_iter().map(retry)).await;
+        self.outages.locked().lasting(Instant::now())
+    }
+
+    /// For other name servers.
+    fn forget(&self) {
+        *self.cache() = Cache::default();
+        *self.outages.locked() = Outages::default();
+    }
+
+    async fn query_briefly(&self, servers: Vec<Arc<Server>>, question: Question) -> Option<Relayed> {
+        let slot = self.slots.clone().try_acquire_owned().ok()?;
+        let task = tokio::spawn(async move {
+            let _slot = slot;
+            timeout(ANSWER_TIMEOUT, query_staggered(&servers, &question))
+                .await
+                .ok()?
+        });
+        timeout(SILENT_TIMEOUT, task).await.ok()?.ok()?
     }
 
     async fn query_with_timeout(&self, servers: &[Arc<Server>], question: &Question) -> Option<Relayed> {
@@ -185,7 +219,7 @@ impl Forwarder {
         }
         let moved = machine != upstreams.machine;
         if moved {
-            *self.cache() = Cache::default();
+            self.forget();
         }
         if moved || now - upstreams.routes_made > ROUTES_FOR {
             upstreams.machine = machine;
@@ -198,15 +232,18 @@ impl Forwarder {
     /// name, the server forwards to us.
     fn probe(&self, servers: &[Arc<Server>]) {
         for server in servers.iter().filter(|server| server.take_probe()) {
-            let question = Question::about(
-                &self.probe_name(server),
-                skep_net_plan::names::RecordType::Txt.number(),
-            );
-            if let Some(question) = question {
+            if let Some(question) = self.probe_question(server) {
                 let server = server.clone();
                 tokio::spawn(async move { drop(timeout(ANSWER_TIMEOUT, server.query(&question)).await) });
             }
         }
+    }
+
+    fn probe_question(&self, server: &Server) -> Option<Question> {
+        Question::about(
+            &self.probe_name(server),
+            skep_net_plan::names::RecordType::Txt.number(),
+        )
     }
 
     fn probe_name(&self, server: &Server) -> String {
@@ -239,6 +276,10 @@ impl Forwarder {
     pub(crate) fn detect_loops(&self) {
         self.routes().all().for_each(|server| server.probe_again());
     }
+}
+
+fn addresses(servers: &[Arc<Server>]) -> Vec<SocketAddr> {
+    servers.iter().map(|server| server.address).collect()
 }
 
 /// Queries the servers in order: each after the previous one has failed or exceeded its time.

@@ -4,6 +4,7 @@ mod cache;
 mod domains;
 mod exchange;
 mod forwarder;
+mod outages;
 mod pod_servers;
 mod question;
 mod routes;

@@ -8,6 +8,9 @@ use crate::Finding;
 /// Between heartbeats, and between repetitions for Alertmanager.
 const REPEAT_EVERY: Duration = Duration::from_mins(1);
 
+/// After a server's start, its parts count as working until their first deadlines, which have passed by then.
+const PROVEN_AFTER: Duration = Duration::from_mins(1);
+
 /// Between attempts, once the receiver counts as failing.
 const RETRY_EVERY: Duration = Duration::from_secs(30);
 
@@ -46,7 +49,7 @@ impl Line {
                 || finding.receiver().is_some_and(|name| heartbeats.contains(&name))
         };
         match channel {
-            Channel::Heartbeat => is_repeated && findings.iter().all(is_excused),
+            Channel::Heartbeat => uptime >= PROVEN_AFTER && is_repeated && findings.iter().all(is_excused),
             Channel::Alertmanager => {
                 notice.has_news() || (is_repeated && (self.failures > 0 || !notice.lasting.is_empty()))
             }

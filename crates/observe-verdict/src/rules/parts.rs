@@ -95,6 +95,11 @@ fn explain(fault: &Fault, machine: &str) -> (Code, String, String) {
             format!("the path to node {name}"),
             "raise the MTU of the ports between the two, or start the nodes with a lower --pod-mtu".into(),
         ),
+        Part::NameServers => (
+            Code::NameServersFailing,
+            "names outside the cluster".into(),
+            format!("check those name servers, and the way from {machine} to them"),
+        ),
         Part::Clock => (
             Code::ClockUnset,
             "the clock".into(),

@@ -7,7 +7,7 @@ use skep_controllers::incidents;
 use skep_state::State;
 
 use super::{Findings, parts};
-use crate::{Code, Finding, Observed, Server, Subject, history::before};
+use crate::{Code, EVIDENCE_AGE_MAX, Finding, Observed, Server, Subject, history::before};
 
 pub(super) fn judge(findings: &mut Findings, state: &State, observed: &Observed, now: Time) {
     let first = findings.0.len();
@@ -111,6 +111,15 @@ fn members(findings: &mut Findings, servers: &[Server], now: Time) {
             };
             let problem = format!("server {name} is unreachable{tolerance}");
             findings.add(Code::ServerUnreachable, subject, problem, remedy);
+        } else if let Some(age) = server.fresh().and_then(|sighting| sighting.evidence_age)
+            && age > EVIDENCE_AGE_MAX
+        {
+            let problem = format!(
+                "server {name} answers, but has sent no evidence for {}",
+                human(age)
+            );
+            let remedy = "check the link between it and the answering server; else restart it";
+            findings.add(Code::TaskFailing, subject, problem, remedy);
         }
     }
 }

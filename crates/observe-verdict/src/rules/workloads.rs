@@ -71,7 +71,7 @@ fn replicated(findings: &mut Findings, state: &State, now: Time) {
             let is_gated = pod.is_some_and(|pod| !pod.spec.scheduling_gates.is_empty());
             let list = if is_gated { &mut gated } else { &mut *findings };
             let finding = list.add(
-                workload_code(object, now),
+                workload_code(object, pod, now),
                 Subject::Object(kind, key),
                 problem,
                 remedy,
@@ -83,7 +83,8 @@ fn replicated(findings: &mut Findings, state: &State, now: Time) {
 }
 
 /// A Deployment says whether it is rolling out, which with `Recreate` takes all its pods. For other kinds, only their age tells.
-fn workload_code(workload: &Object, now: Time) -> Code {
+/// A workload without pods whose next one cannot get its image, or keeps crashing, is not starting.
+fn workload_code(workload: &Object, unready: Option<&Pod>, now: Time) -> Code {
     let progressing = Deployment::from_object(workload)
         .and_then(|one| Condition::find(&one.status.conditions, "Progressing"));
     let has_served = progressing.is_some_and(|condition| condition.reason == "NewReplicaSetAvailable");
@@ -93,10 +94,24 @@ fn workload_code(workload: &Object, now: Time) -> Code {
         .max(workload.meta().creation_timestamp);
     let is_young = began.is_some_and(|began| now.since(began) < WORKLOAD_START);
     match workload.availability() {
+        Some((0, _)) if unready.is_some_and(|pod| rollout::has_failed(pod) || fails_to_pull(pod)) => {
+            Code::WorkloadDown
+        }
         _ if is_young && !has_served && workload.health() != Health::Failed => Code::WorkloadStarting,
         Some((0, _)) => Code::WorkloadDown,
         _ => Code::WorkloadDegraded,
     }
+}
+
+/// The reason between two back-offs, which must not end the finding.
+fn fails_to_pull(pod: &Pod) -> bool {
+    let status = &pod.status;
+    let containers = status
+        .init_container_statuses
+        .iter()
+        .chain(&status.container_statuses);
+    let mut waiting = containers.filter_map(|container| container.state.waiting.as_ref());
+    waiting.any(|waiting| waiting.reason == "ErrImagePull")
 }
 
 fn pod_problem(state: &State, pod: &Pod, now: Time) -> Option<(Code, String, String)> {

@@ -29,6 +29,7 @@ fn seen(seconds_ago: u64, faults: &[(Part, &str, &str)]) -> Sighting {
         age: Duration::from_secs(seconds_ago),
         clock_ahead_millis: Some(0),
         evidence: evidence(faults).into(),
+        evidence_age: None,
     }
 }
 
@@ -67,6 +68,23 @@ fn a_ready_node_is_believed_only_with_fresh_evidence() {
         format!("{unknown} for 31s\n")
     );
     assert_eq!(heard(None), format!("{unknown} since this server's start\n"));
+}
+
+#[test]
+fn a_server_that_replicates_is_believed_only_with_fresh_evidence() {
+    let found = |seconds| {
+        lines(&with(Vec::new(), |observed| {
+            observed.servers[2].sighting = Some(Sighting {
+                evidence_age: Some(Duration::from_secs(seconds)),
+                ..seen(0, &[])
+            });
+        }))
+    };
+    assert_eq!(found(30), "");
+    assert_eq!(
+        found(31),
+        "TaskFailing: server c answers, but has sent no evidence for 31s\n"
+    );
 }
 
 #[test]

@@ -180,20 +180,27 @@ fn a_heartbeat_needs_a_verdict_that_is_ok_but_for_heartbeats() {
             Duration::from_secs(seconds),
         )
     };
-    assert!(is_due(&line, &[], 0) && is_due(&line, &[failing("alive")], 0));
     assert!(
-        !is_due(&line, &[failing("phone")], 0)
-            && !is_due(&line, &[finding(Code::WorkloadStarting, "web")], 0)
+        !is_due(&line, &[], 59),
+        "a server that keeps restarting proves nothing"
     );
-    line.attempted(Ok(()), Duration::ZERO);
-    assert_eq!([59, 60].map(|seconds| is_due(&line, &[], seconds)), [false, true]);
-    for seconds in [60, 65, 70] {
+    assert!(is_due(&line, &[], 60) && is_due(&line, &[failing("alive")], 60));
+    assert!(
+        !is_due(&line, &[failing("phone")], 60)
+            && !is_due(&line, &[finding(Code::WorkloadStarting, "web")], 60)
+    );
+    line.attempted(Ok(()), Duration::from_secs(60));
+    assert_eq!(
+        [119, 120].map(|seconds| is_due(&line, &[], seconds)),
+        [false, true]
+    );
+    for seconds in [120, 125, 130] {
         assert!(is_due(&line, &[], seconds) && line.failure().is_none());
         line.attempted(Err("refused".to_owned()), Duration::from_secs(seconds));
     }
     assert_eq!(line.failure(), Some("refused"));
     assert_eq!(
-        [99, 100].map(|seconds| is_due(&line, &[], seconds)),
+        [159, 160].map(|seconds| is_due(&line, &[], seconds)),
         [false, true]
     );
 }

@@ -129,3 +129,21 @@ fn a_failed_job_of_a_cron_job_counts_until_a_later_one_has_succeeded() {
     assert_eq!(found(json!({})), ["CronJobFailing cronjob/default/report"]);
     assert!(found(json!({ "lastSuccessfulTime": at(50) })).is_empty());
 }
+
+#[test]
+fn a_new_workload_that_cannot_get_its_image_is_down_and_not_starting() {
+    let found = |reason: &str| {
+        let web = object::<Deployment>("web", json!({ "spec": { "replicas": 1 } }));
+        let owner = json!({ "apiVersion": "apps/v1", "kind": "Deployment", "name": "web", "uid": web.meta().uid, "controller": true });
+        let container = json!({ "name": "web", "state": { "waiting": { "reason": reason } } });
+        let pod = json!({ "metadata": { "ownerReferences": [owner] }, "status": { "containerStatuses": [container] } });
+        ids(&judge([web, object::<Pod>("web-1", pod)], 10)).concat()
+    };
+    assert_eq!(
+        found("ContainerCreating"),
+        "WorkloadStarting deployment/default/web"
+    );
+    for reason in ["ErrImagePull", "ImagePullBackOff"] {
+        assert_eq!(found(reason), "WorkloadDown deployment/default/web");
+    }
+}

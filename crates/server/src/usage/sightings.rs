@@ -23,6 +23,8 @@ struct Received {
     at: Instant,
     clock_ahead_millis: Option<i64>,
     evidence: Arc<Evidence>,
+    /// If this is only a server's time: when its last evidence came.
+    evidence_at: Option<Instant>,
     /// Of a server that can notify.
     notified: Vec<u8>,
 }
@@ -32,10 +34,11 @@ impl Sightings {
     pub(super) fn record(&self, shared: SharedEvidence, now: Time) -> bool {
         let evidence = shared.evidence.unwrap_or_default();
         let time_millis = Some(evidence.time_millis).filter(|time| *time != 0);
-        let received = Received {
+        let mut received = Received {
             at: Instant::now(),
             clock_ahead_millis: time_millis.map(|time| time.saturating_sub(now.as_millis())),
             evidence: Arc::new(evidence),
+            evidence_at: None,
             notified: shared.notified,
         };
         let mut machines = if shared.is_server {
@@ -43,9 +46,11 @@ impl Sightings {
         } else {
             self.nodes.locked()
         };
-        let is_known = machines
-            .get(&shared.name)
-            .is_some_and(|last| last.is_fresh() && last.faulty().eq(received.faulty()));
+        let last = machines.get(&shared.name);
+        let is_known = last.is_some_and(|last| last.is_fresh() && last.faulty().eq(received.faulty()));
+        if let Some(last) = last.filter(|_| shared.is_server && !received.has_parts()) {
+            received.evidence_at = last.has_parts().then_some(last.at).or(last.evidence_at);
+        }
         machines.insert(shared.name, received);
         !is_known
     }
@@ -106,6 +111,10 @@ impl Received {
         self.at.elapsed() <= EVIDENCE_AGE_MAX
     }
 
+    fn has_parts(&self) -> bool {
+        self.evidence.working > 0 || !self.evidence.faults.is_empty()
+    }
+
     fn faulty(&self) -> impl Iterator<Item = (i32, &str)> {
         self.evidence
             .faults
@@ -118,6 +127,46 @@ impl Received {
             age: self.at.elapsed(),
             clock_ahead_millis: self.clock_ahead_millis,
             evidence: self.evidence.clone(),
+            evidence_age: self.evidence_at.map(|at| at.elapsed()),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn the_time_of_a_server_does_not_renew_its_evidence() {
+        let sightings = Sightings::default();
+        let now = Time::from_secs(1);
+        let shared = || SharedEvidence {
+            name: "b".to_owned(),
+            is_server: true,
+            evidence: Some(Evidence {
+                working: 3,
+                ..Evidence::default()
+            }),
+            notified: Vec::new(),
+        };
+        let age = || {
+            sightings
+                .of_server("b")
+                .unwrap()
+                .evidence_age
+                .map(|age| age.as_secs())
+        };
+        sightings.record_clock("b", now, now);
+        assert_eq!(age(), None, "a server of 1.0.0 never sends any");
+        sightings.record(shared(), now);
+        for expected in [20, 40] {
+            tokio::time::advance(Duration::from_secs(20)).await;
+            sightings.record_clock("b", now, now);
+            assert_eq!(age(), Some(expected));
+        }
+        sightings.record(shared(), now);
+        assert_eq!(age(), None);
     }
 }

@@ -116,5 +116,6 @@ fn own_sighting(replica: &Replica) -> Sighting {
         age: Duration::ZERO,
         clock_ahead_millis: Some(0),
         evidence: replica.evidence.evidence(now()).into(),
+        evidence_age: None,
     }
 }

@@ -1,13 +1,13 @@
 //! Starts netd, keeps it informed of the node, and acts on its reports.
 
-use std::{io, sync::Arc, time::Duration};
+use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
 use skep_agent_node::{
     Bridge, Events, Link, Machine, NodeHealth, Outbox, PodAddresses, checkpoint::Checkpoint, clock,
     config::AgentConfig, link::LinkState,
 };
 use skep_net_daemon::{Certificate, Config, Event, NetdCommand, NodeReadiness, Report, Subject, line};
-use skep_observe_evidence::Part;
+use skep_observe_evidence::{Part, Witness};
 use skep_pki::Tls;
 use skep_proto::EventReport;
 use skep_sys::{Backoff, Locked};
@@ -51,6 +51,8 @@ struct Supervisor<'a> {
     warnings: Refusals,
     /// Resolved names that wait for the rules.
     allowing: JoinSet<u64>,
+    /// While name servers outside the cluster fail.
+    name_servers: Option<Witness>,
 }
 
 /// Keeps a netd running from the time that one is needed, for ever.
@@ -62,6 +64,7 @@ pub(crate) async fn supervise(handles: Arc<Handles>, tls: Tls) {
         tls,
         warnings: Refusals::default(),
         allowing: JoinSet::new(),
+        name_servers: None,
     };
     let mut backoff = Backoff::new(WAIT_MIN, WAIT_MAX);
     // A node that has never needed a netd has no such part.
@@ -173,6 +176,7 @@ impl Supervisor<'_> {
     fn handle(&mut self, report: Report, watchdog: &mut Watchdog) {
         match report {
             Report::Checked(result) => watchdog.checked(result),
+            Report::FailingNameServers(servers) => self.testify(&servers),
             Report::Done(number, result) => {
                 self.netd.state.locked().has_answered = true;
                 match (self.netd.state.locked().waiting.remove(&number), result) {
@@ -220,6 +224,23 @@ impl Supervisor<'_> {
             }
             Report::Event(event) => self.record(event),
         }
+    }
+
+    fn testify(&mut self, failing: &[SocketAddr]) {
+        if failing.is_empty() {
+            self.name_servers = None;
+            return;
+        }
+        let enter = || {
+            self.handles
+                .health
+                .evidence
+                .witness(Part::NameServers, "", Duration::MAX)
+        };
+        let servers = Vec::from_iter(failing.iter().map(ToString::to_string)).join(", ");
+        self.name_servers
+            .get_or_insert_with(enter)
+            .fails(format_args!("no answer from {servers}"));
     }
 
     /// Warnings of proxies are rate-limited.

@@ -7,6 +7,7 @@ use skep_controllers::{EventNote, events};
 use skep_deploy_pull_plan::{
     Action, Event, Memory, Now, Observation, PullSpec, Reconcile, Requeue, Work, unmet_dependency,
 };
+use skep_observe_evidence::Witness;
 use tokio::time::{Instant, sleep_until};
 
 use super::{
@@ -32,6 +33,8 @@ pub(super) struct Executor<'a> {
 #[derive(Default)]
 pub(super) struct Tracked {
     pub memory: Memory,
+    /// Becomes a fault if the next reconcile does not begin in time.
+    pub next: Option<Witness>,
     subscription: Subscription,
     directory: Option<PathBuf>,
 }

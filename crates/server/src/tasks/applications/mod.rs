@@ -22,6 +22,7 @@ use std::{
 };
 
 use skep_api::{Application, Kind, ObjectKey};
+use skep_proto::Part;
 use skep_sys::Locked;
 
 use self::{
@@ -35,6 +36,9 @@ use super::{
     runner::{Runner, Task},
 };
 use crate::{client_process::Connections, failure::Failure, images::Images, replica::Replica};
+
+/// How long a poll that is due may wait for the pulls of other applications.
+const DELAY_MAX: Duration = Duration::from_mins(30);
 
 /// The handles of pulls.
 #[derive(Clone)]
@@ -117,6 +121,7 @@ impl Pulls {
         let app = state.get::<Application>(&key).cloned();
         drop(state);
         let mut tracked = tracked.unwrap_or_default();
+        tracked.next = None;
         if self.touched.locked().remove(&key) {
             tracked.memory.invalidate_comparison();
         }
@@ -151,6 +156,13 @@ impl Pulls {
             source,
         };
         let again = executor.run(&mut tracked).await;
+        if let Ok(Requeue::After(pause)) = again {
+            let (ledger, name) = (
+                &self.puller.replica.evidence,
+                format!("poll of application {key}"),
+            );
+            tracked.next = Some(ledger.witness(Part::Task, name, pause.saturating_add(DELAY_MAX)));
+        }
         self.tracked.locked().insert(key, tracked);
         again
     }
