@@ -35,6 +35,17 @@ impl Clock {
         clock
     }
 
+    /// The environment of a process with this clock.
+    pub fn variables(&self) -> [(&'static str, String); 5] {
+        [
+            ("LD_PRELOAD", self.library.display().to_string()),
+            ("FAKETIME_TIMESTAMP_FILE", self.file.display().to_string()),
+            ("FAKETIME_NO_CACHE", "1".to_owned()),
+            ("FAKETIME_DONT_FAKE_MONOTONIC", "1".to_owned()),
+            ("FAKETIME_DONT_RESET", "1".to_owned()),
+        ]
+    }
+
     /// Sets the clock this many seconds ahead (or behind, if negative).
     pub fn set(&self, seconds: i64) {
         let draft = self.file.with_extension("draft");
@@ -46,12 +57,7 @@ impl Clock {
 impl Host for Clock {
     fn command(&self, program: &Path) -> Command {
         let mut command = Command::new(preloadable(program));
-        command
-            .env("LD_PRELOAD", &self.library)
-            .env("FAKETIME_TIMESTAMP_FILE", &self.file)
-            .env("FAKETIME_NO_CACHE", "1")
-            .env("FAKETIME_DONT_FAKE_MONOTONIC", "1")
-            .env("FAKETIME_DONT_RESET", "1");
+        command.envs(self.variables());
         command
     }
 

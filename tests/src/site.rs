@@ -46,6 +46,10 @@ struct Running {
 }
 
 impl Site {
+    /// The command that starts a machine's engine. It may use a registry at the switch.
+    pub const START_ENGINE: &str =
+        "setsid dockerd --insecure-registry 192.168.99.254:5000 >>/srv/dockerd.log 2>&1 &";
+
     /// No machine runs yet.
     pub fn new() -> Self {
         let dir = TempDir::with_prefix("skep-site-").expect("a directory");
@@ -138,7 +142,8 @@ impl Site {
         self.running.insert(machine, Running { unshare, init, wire });
         let started = self.query(machine, &format!(
             "ip link set eth0 address 02:00:00:00:00:{machine:02} up; ip addr add 192.168.99.{machine}/24 dev eth0
-             ip route add default via 192.168.99.254; setsid dockerd >>/srv/dockerd.log 2>&1 &"
+             ip route add default via 192.168.99.254; {}",
+            Self::START_ENGINE
         ));
         assert_eq!(started.code, 0, "{started:?}");
         self.until(machine, "docker load -qi /mnt/image.tar");

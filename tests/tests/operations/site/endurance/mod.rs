@@ -35,7 +35,10 @@ fn no_request_is_lost_and_resources_level_off() {
         env::var("SKEP_MINUTES").map_or(FULL_MINUTES, |text| text.parse().expect("a number of minutes"));
     let site = under_traffic();
     let _receiver = start_receiver(&site);
-    site.until(1, "skep status notify hook --webhook http://192.168.99.254:8080/hook");
+    site.until(
+        1,
+        "skep status notify hook --webhook http://192.168.99.254:8080/hook",
+    );
     let end = Instant::now() + Duration::from_mins(minutes);
     let mut readings = Readings::new();
     let mut silent = Vec::new();
@@ -58,7 +61,9 @@ fn no_request_is_lost_and_resources_level_off() {
         alarms.extend(false_alarm(&site, round));
         measure(&site, round, &mut readings);
     }
-    let notices = heard(&site, "/hook").into_iter().filter(|notice| notice["test"] != true);
+    let notices = heard(&site, "/hook")
+        .into_iter()
+        .filter(|notice| notice["test"] != true);
     alarms.extend(notices.map(|notice| format!("the receiver has heard: {notice}")));
     eprintln!("{} false alarms", alarms.len());
     let faults = [
@@ -105,8 +110,13 @@ fn false_alarm(site: &Site, round: u32) -> Option<String> {
     let machine = MACHINES[round as usize % MACHINES.len()];
     let status = site.query(machine, "skep status --check");
     let findings = status.stdout.split("\n\n").next().unwrap_or_default();
-    let alarm = format!("after round {round}, m{machine} says: {findings}{}", status.stderr);
-    (status.code != 0).then_some(alarm).inspect(|alarm| eprintln!("{alarm}"))
+    let alarm = format!(
+        "after round {round}, m{machine} says: {findings}{}",
+        status.stderr
+    );
+    (status.code != 0)
+        .then_some(alarm)
+        .inspect(|alarm| eprintln!("{alarm}"))
 }
 
 fn measure(site: &Site, round: u32, readings: &mut Readings) {

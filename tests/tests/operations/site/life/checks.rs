@@ -157,7 +157,7 @@ impl Life {
     }
 
     /// Once the promise is broken, it is not waited for again.
-    fn check_not_green(&mut self, is_healthy: &str, problem: &str) {
+    pub(super) fn check_not_green(&mut self, is_healthy: &str, problem: &str) {
         let is_known = self
             .violations
             .iter()

@@ -1,10 +1,14 @@
 //! Operations on machines and their failures, in any order. A majority of the servers always survives.
 
 use super::{
-    model::{AppState, Life, Machine, Promise, pick},
+    model::{AppState, Installed, Life, Machine, Promise, pick},
     operations::{Operation, Step},
 };
-use crate::site::{apps::SERVE_GIT, join};
+use crate::site::{
+    apps::SERVE_GIT,
+    join,
+    matrix::{Cell, Part, Way},
+};
 
 pub(super) const MACHINES: [u8; 4] = [1, 2, 3, 4];
 
@@ -69,6 +73,36 @@ impl Life {
                     self.join(number, true);
                 }
             }
+        }
+    }
+
+    /// A part of a machine fails until the verdict says so. The released program is not held to that.
+    pub(super) fn fail_part(&mut self, step: Step) {
+        if self.installed == Installed::Released || !self.is_healthy() {
+            return;
+        }
+        let alive = self.machines.keys().copied();
+        let victim = pick(alive, step.choices[0]).expect("a machine lives");
+        let servers = self.machines.values().filter(|machine| machine.is_server).count();
+        let is_spare = victim != self.workstation() && (servers > 2 || !self.machines[&victim].is_server);
+        // These machines have no disks of their own, and the outside services run on them.
+        let fits = |cell: &Cell| match cell {
+            Cell(Part::Dockerd | Part::Containerd, Way::Hung) => true,
+            Cell(Part::Skep, Way::Hung) | Cell(Part::Link, Way::Dead | Way::Deaf) => is_spare,
+            _ => false,
+        };
+        let cell = pick(Cell::all().filter(fits), step.choices[1]).expect("an engine can hang");
+        let fault = cell.fault().expect("the part can fail so");
+        self.site.note(&format!("{cell} on m{victim}"));
+        assert_eq!(cell.run(&self.site, victim, &fault.begin).code, 0, "{cell}");
+        self.check_not_green("false", &format!("{cell} on m{victim}"));
+        cell.run(&self.site, victim, &fault.end);
+        let is_back = "! skep status | grep -E 'EngineFailing|NodeSilent|NodeNotReady|ServerUnreachable'";
+        if self.within(is_back).is_none() {
+            self.violate(
+                Promise::CommandsWork,
+                format!("m{victim} is not back after {cell}"),
+            );
         }
     }
 

@@ -45,10 +45,12 @@ pub(super) enum Operation {
     UpdateImage,
     InstallRecentApi,
     Upgrade,
+    /// A cell of the matrix.
+    Fail,
 }
 
 impl Operation {
-    pub(super) const WEIGHTS: [(Self, usize); 27] = [
+    pub(super) const WEIGHTS: [(Self, usize); 28] = [
         (Self::Install, 3),
         (Self::Update, 4),
         (Self::BreakAndRollBack, 2),
@@ -76,6 +78,7 @@ impl Operation {
         (Self::UpdateImage, 3),
         (Self::InstallRecentApi, 2),
         (Self::Upgrade, 1),
+        (Self::Fail, 3),
     ];
 
     fn fits(self, app: &App) -> bool {
@@ -109,6 +112,7 @@ impl Life {
             Op::Drain | Op::CutPower | Op::Reboot | Op::Lose | Op::Reinstall | Op::Leave => {
                 self.change_machine(step);
             }
+            Op::Fail => self.fail_part(step),
             Op::RemoveDead => self.remove_dead(step),
             operation => {
                 let names = self

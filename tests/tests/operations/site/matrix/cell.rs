@@ -2,8 +2,14 @@
 
 use std::fmt;
 
+use skep_tests::Site;
+
+use super::outside::Service;
+
+const DAY: i64 = 86_400;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Part {
+pub(crate) enum Part {
     Skep,
     Netd,
     Proxy,
@@ -11,133 +17,210 @@ pub(super) enum Part {
     Containerd,
     Shim,
     DataDisk,
+    EngineDisk,
     ClassDisk,
+    PathDisk,
+    RepositoryDisk,
     Link,
+    Clock,
+    Outside(Service),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Way {
+pub(crate) enum Way {
     Dead,
     Hung,
+    /// Works for a tenth of the time; a link carries 256 kbit/s.
+    Slow,
     Full,
+    NoInodes,
     ReadOnly,
     /// Sends, and receives nothing.
     Deaf,
     Flapping,
     /// Drops packets of full size.
     Narrow,
+    Ahead,
+    Behind,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Cell(pub Part, pub Way);
+pub(crate) struct Cell(pub Part, pub Way);
 
-/// Commands that begin and end a fault: on the victim, or for a link at the switch, where `$WIRE` is the victim's port.
-pub(super) struct Fault {
+/// Commands that begin and end a fault.
+pub(crate) struct Fault {
     pub begin: String,
     pub end: String,
 }
 
 impl Cell {
-    /// Those of a site with so many machines. The only machine's link is left out: nothing that it says could arrive.
-    pub(super) fn all(machines: u8) -> Vec<Self> {
-        use {Part::*, Way::*};
-        let parts = [
-            Skep, Netd, Proxy, Dockerd, Containerd, Shim, DataDisk, ClassDisk, Link,
+    pub(crate) fn all() -> impl Iterator<Item = Self> {
+        use Way::*;
+        let ways = [
+            Dead, Hung, Slow, Full, NoInodes, ReadOnly, Deaf, Flapping, Narrow, Ahead, Behind,
         ];
-        let ways = [Dead, Hung, Full, ReadOnly, Deaf, Flapping, Narrow];
-        let cells = parts.into_iter().flat_map(|part| ways.map(|way| Self(part, way)));
-        cells
-            .filter(|cell| cell.fault().is_some() && (machines > 1 || cell.0 != Link))
-            .collect()
+        let cells = Part::all().flat_map(move |part| ways.map(|way| Self(part, way)));
+        cells.filter(|cell| cell.fault().is_some())
     }
 
     /// `None` if the part cannot fail in this way.
-    pub(super) fn fault(self) -> Option<Fault> {
+    pub(crate) fn fault(self) -> Option<Fault> {
         let Self(part, way) = self;
-        let fault = |begin: &str, end: &str| {
-            Some(Fault {
-                begin: begin.to_owned(),
-                end: end.to_owned(),
-            })
-        };
-        match (way, part.process(), part.directory()) {
-            (Way::Dead, Some(pid), _) => fault(&format!("kill -9 {pid}"), part.restart()),
-            (Way::Hung, Some(pid), _) => fault(
-                &format!("echo {pid} >/run/hung; kill -STOP $(cat /run/hung)"),
-                "kill -CONT $(cat /run/hung) || true",
-            ),
-            (Way::Hung, _, Some(disk)) => {
-                fault(&format!("fsfreeze -f {disk}"), &format!("fsfreeze -u {disk}"))
-            }
-            (Way::Full, _, Some(disk)) => fault(
-                &format!("cat /dev/zero >{disk}/filler || true"),
-                &format!("rm {disk}/filler"),
-            ),
-            // The kernel refuses this while files are open for writing, as skep's are.
-            (Way::ReadOnly, _, Some(disk)) if part == Part::ClassDisk => fault(
-                &format!("mount -o remount,ro {disk}"),
-                &format!("mount -o remount,rw {disk}"),
-            ),
-            _ if part != Part::Link => None,
-            (Way::Dead, ..) => fault("ip link set $WIRE down", "ip link set $WIRE up"),
-            (Way::Deaf, ..) => fault(
-                "tc qdisc add dev $WIRE root pfifo limit 0",
-                "tc qdisc del dev $WIRE root",
-            ),
-            (Way::Narrow, ..) => fault("ip link set $WIRE mtu 1400", "ip link set $WIRE mtu 1500"),
-            (Way::Flapping, ..) => fault(
-                "touch flap; (while [ -e flap ]; do ip link set $WIRE down; sleep 5; ip link set $WIRE up; sleep 3; done; touch calm) >/dev/null 2>&1 &",
-                "rm flap; timeout 20 sh -c 'until rm calm; do sleep 1; done' 2>/dev/null",
-            ),
+        match (way, part, part.process(), part.directory()) {
+            (_, Part::Link, ..) => link_fault(way),
+            (Way::Ahead, Part::Clock, ..) => Some(Fault::new(set_clock(400 * DAY), set_clock(0))),
+            (Way::Behind, Part::Clock, ..) => Some(Fault::new(set_clock(-400 * DAY), set_clock(0))),
+            (Way::Slow, ..) => Some(Self(part, Way::Hung).fault()?.repeated(1.8, 0.2)),
+            (Way::Dead, Part::Outside(service), ..) => Some(Fault::new(
+                format!(
+                    "nft 'add table inet dead; add chain inet dead in {{ type filter hook input priority 0; }}; add rule inet dead in th dport {} reject'",
+                    service.port()
+                ),
+                "nft delete table inet dead",
+            )),
+            (Way::Dead, _, Some(pid), _) => Some(Fault::new(format!("kill -9 {pid}"), part.restart())),
+            (Way::Hung, _, Some(pid), _) => Some(Fault::new(
+                format!("[ -s hung ] || echo {pid} >hung; kill -STOP $(cat hung)"),
+                "kill -CONT $(cat hung) || true; [ -e repeat ] || rm hung",
+            )),
+            (_, _, _, Some(disk)) => disk_fault(part, way, disk),
             _ => None,
         }
     }
 
-    /// The codes of which one has to name the part.
-    pub(super) fn codes(self) -> &'static [&'static str] {
+    /// Codes or words, of which a finding has to have one in order to name the part.
+    pub(super) fn marks(self) -> &'static [&'static str] {
         match self {
             Self(Part::Skep, _) => &["NodeSilent", "ServerUnreachable"],
             Self(Part::Netd, _) => &["DnsFailing"],
             Self(Part::Proxy, _) => &["ProxyFailing"],
             Self(Part::Dockerd | Part::Containerd, _) => &["EngineFailing"],
             Self(Part::Shim, _) => &["ShimFailing"],
-            Self(Part::DataDisk | Part::ClassDisk, _) => &["DiskFailing", "LogRefusesWrites"],
+            Self(Part::DataDisk | Part::EngineDisk | Part::ClassDisk | Part::PathDisk, _) => {
+                &["DiskFailing", "LogRefusesWrites"]
+            }
+            Self(Part::RepositoryDisk, _) => &["BackupFailing"],
             Self(Part::Link, Way::Narrow) => &["PathMtuTooSmall"],
             Self(Part::Link, _) => &["NodeSilent", "ServerUnreachable", "PeerUnreachable"],
+            Self(Part::Clock, _) => &["ClockSkew", "ClockUnset", "check the clocks"],
+            Self(Part::Outside(service), _) => service.marks(),
         }
     }
 
     /// True if skep or the engine has to end the fault without anybody's help.
-    pub(super) fn heals_itself(self) -> bool {
+    pub(crate) fn heals_itself(self) -> bool {
         matches!(
             self,
-            Self(Part::Netd | Part::Proxy, _) | Self(Part::Containerd | Part::Shim, Way::Dead)
+            Self(Part::Netd | Part::Proxy, Way::Dead | Way::Hung)
+                | Self(Part::Containerd | Part::Shim, Way::Dead)
+        )
+    }
+
+    /// Runs one of its fault's commands: on the victim, or at the switch, where `$WIRE` is the victim's port.
+    pub(crate) fn run(self, site: &Site, victim: u8, commands: &str) -> skep_tests::Outcome {
+        match self.0 {
+            Part::Link | Part::Outside(_) => site.outside(&format!("WIRE=$WIRE{victim}; {commands}")),
+            _ => site.run(victim, commands),
+        }
+    }
+}
+
+fn link_fault(way: Way) -> Option<Fault> {
+    let queue = |kind| {
+        Fault::new(
+            format!("tc qdisc add dev $WIRE root {kind}"),
+            "tc qdisc del dev $WIRE root",
+        )
+    };
+    Some(match way {
+        Way::Dead => Fault::new("ip link set $WIRE down", "ip link set $WIRE up"),
+        Way::Deaf => queue("pfifo limit 0"),
+        Way::Slow => queue("tbf rate 256kbit burst 4k latency 400ms"),
+        Way::Narrow => Fault::new("ip link set $WIRE mtu 1400", "ip link set $WIRE mtu 1500"),
+        Way::Flapping => link_fault(Way::Dead)?.repeated(5.0, 3.0),
+        _ => return None,
+    })
+}
+
+fn disk_fault(part: Part, way: Way, disk: &str) -> Option<Fault> {
+    let remove = format!("rm -r {disk}/filler");
+    Some(match way {
+        Way::Hung => Fault::new(format!("fsfreeze -f {disk}"), format!("fsfreeze -u {disk}")),
+        Way::Full => Fault::new(format!("cat /dev/zero >{disk}/filler || true"), remove),
+        Way::NoInodes => Fault::new(
+            format!(
+                "mkdir {disk}/filler; cd {disk}/filler; seq $(stat -fc %c .) | xargs touch 2>/dev/null || true"
+            ),
+            remove,
+        ),
+        // The kernel refuses this while files are open for writing, as those of skep and of the engine are.
+        Way::ReadOnly if !matches!(part, Part::DataDisk | Part::EngineDisk) => Fault::new(
+            format!("timeout 10 sh -c 'until mount -o remount,ro {disk}; do :; done'"),
+            format!("mount -o remount,rw {disk}"),
+        ),
+        _ => return None,
+    })
+}
+
+fn set_clock(seconds: i64) -> String {
+    format!("echo {seconds:+} >/mnt/clock.draft; mv /mnt/clock.draft /mnt/clock")
+}
+
+impl Fault {
+    fn new(begin: impl Into<String>, end: impl Into<String>) -> Self {
+        Self {
+            begin: begin.into(),
+            end: end.into(),
+        }
+    }
+
+    /// The fault for so many seconds, and a pause, again and again.
+    fn repeated(self, lasts: f32, pause: f32) -> Self {
+        let Self { begin, end } = self;
+        Self::new(
+            format!(
+                "touch repeat; (set +e; while [ -e repeat ]; do {begin}; sleep {lasts}; {end}; sleep {pause}; done; rm -f hung; touch calm) >/dev/null 2>&1 &"
+            ),
+            "rm repeat; timeout 20 sh -c 'until rm calm; do sleep 1; done' 2>/dev/null",
         )
     }
 }
 
 impl Part {
+    pub(super) fn all() -> impl Iterator<Item = Self> {
+        use Part::*;
+        let processes = [Skep, Netd, Proxy, Dockerd, Containerd, Shim];
+        let disks = [DataDisk, EngineDisk, ClassDisk, PathDisk, RepositoryDisk];
+        processes
+            .into_iter()
+            .chain(disks)
+            .chain([Link, Clock])
+            .chain(Service::ALL.map(Outside))
+    }
+
     /// Its process id, for the shell.
-    fn process(self) -> Option<&'static str> {
-        Some(match self {
-            Self::Skep => "$(pgrep --oldest -f '^[^ ]*skep up')",
-            Self::Netd => "$(pgrep --oldest -f '^[^ ]* netd')",
-            Self::Proxy => "$(pgrep --oldest -f '^[^ ]* ingress')",
-            Self::Dockerd => "$(cat /run/docker.pid)",
-            Self::Containerd => "$(cat /run/docker/containerd/containerd.pid)",
+    fn process(self) -> Option<String> {
+        let command = match self {
+            Self::Skep => "pgrep --oldest -f '^[^ ]*skep up'",
+            Self::Netd => "pgrep --oldest -f '^[^ ]* netd'",
+            Self::Proxy => "pgrep --oldest -f '^[^ ]* ingress'",
+            Self::Dockerd => "cat /run/docker.pid",
+            Self::Containerd => "cat /run/docker/containerd/containerd.pid",
             Self::Shim => {
-                "$(ps -o ppid= -p $(docker inspect -f '{{.State.Pid}}' $(docker ps -q -f name=_main_db-)))"
+                "ps -o ppid= -p $(docker inspect -f '{{.State.Pid}}' $(docker ps -q -f name=_main_db-))"
             }
+            Self::Outside(service) => &format!("cat {service:?}.pid"),
             _ => return None,
-        })
+        };
+        Some(format!("$({command})"))
     }
 
     /// What systemd would do after its death.
-    fn restart(self) -> &'static str {
+    fn restart(self) -> String {
         match self {
-            Self::Skep => "setsid skep up >>skep.log 2>&1 &",
-            Self::Dockerd => "rm -f /run/docker.pid; setsid dockerd >>dockerd.log 2>&1 &",
-            _ => "true",
+            Self::Skep => "setsid env $(cat variables) skep up >>skep.log 2>&1 &".to_owned(),
+            Self::Dockerd => format!("rm -f /run/docker.pid; {}", Site::START_ENGINE),
+            _ => "true".to_owned(),
         }
     }
 
@@ -145,7 +228,10 @@ impl Part {
     pub(super) fn directory(self) -> Option<&'static str> {
         match self {
             Self::DataDisk => Some("/var/lib/skep"),
+            Self::EngineDisk => Some("/var/lib/docker"),
             Self::ClassDisk => Some("/srv/ssd"),
+            Self::PathDisk => Some("/srv/path"),
+            Self::RepositoryDisk => Some("/srv/repository"),
             _ => None,
         }
     }
@@ -153,6 +239,9 @@ impl Part {
 
 impl fmt::Display for Cell {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:?}-{:?}", self.0, self.1)
+        match self {
+            Self(Part::Outside(service), way) => write!(f, "{service:?}-{way:?}"),
+            Self(part, way) => write!(f, "{part:?}-{way:?}"),
+        }
     }
 }

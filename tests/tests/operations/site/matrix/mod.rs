@@ -1,9 +1,11 @@
 //! The matrix: each part fails in each way, on one, two and three machines, while a client outside judges.
 //!
 //! If the client suffers, the verdict names the part and a receiver hears of it. If it can be served, it is. Afterwards the site is
-//! whole and OK without a person. `SKEP_MACHINES` and `SKEP_CELLS`, such as `Link-,Shim-Hung`, choose the cells of the long test.
+//! whole and OK without a person. `SKEP_MACHINES`, `SKEP_VICTIM` and `SKEP_CELLS`, such as `Link-,Shim-Hung`, choose the cells of the
+//! long test.
 
 mod cell;
+mod outside;
 mod shop;
 
 use std::{
@@ -13,52 +15,78 @@ use std::{
 
 use skep_tests::eventually;
 
-use self::{
-    cell::{Cell, Part, Way},
-    shop::Shop,
-};
+pub(super) use self::cell::{Cell, Part, Way};
+use self::shop::{Layout, Shop};
 
 /// The promise is 60 s. The rest is for a machine that runs other tests as well; each cell prints its time.
 const NOTICED_WITHIN: Duration = Duration::from_secs(80);
 
 const HEALED_WITHIN: Duration = Duration::from_secs(180);
 
+/// Names the cells in which nobody is told in time.
+const MANUAL: &str = include_str!("../../../../../docs/operate/monitoring.md");
+
 #[test]
 fn a_sample_of_faults_is_noticed_told_and_healed() {
+    let layout = Layout {
+        machines: 1,
+        victim: 1,
+    };
     play(
-        1,
+        layout,
         &[Cell(Part::Containerd, Way::Hung), Cell(Part::DataDisk, Way::Full)],
     );
 }
 
 #[test]
-#[ignore = "takes half an hour for each size of site: ./dev soak matrix"]
+#[ignore = "takes two hours for each kind of site: ./dev soak matrix"]
 fn each_fault_is_noticed_told_and_healed() {
-    let machines = env::var("SKEP_MACHINES").map_or(2, |number| number.parse().expect("1, 2 or 3"));
+    let number = |name| {
+        env::var(name)
+            .ok()
+            .map(|number| number.parse().expect("1, 2 or 3"))
+    };
+    let machines = number("SKEP_MACHINES").unwrap_or(2);
+    let victim = number("SKEP_VICTIM").unwrap_or(machines);
     let chosen = env::var("SKEP_CELLS").unwrap_or_default();
-    let mut cells = Cell::all(machines);
-    cells.retain(|cell| chosen.split(',').any(|start| cell.to_string().starts_with(start)));
+    let is_chosen = |cell: &Cell| chosen.split(',').any(|start| cell.to_string().starts_with(start));
+    let cells = Vec::from_iter(Cell::all().filter(is_chosen));
     assert!(!cells.is_empty(), "no cell begins with {chosen}");
-    play(machines, &cells);
+    play(Layout { machines, victim }, &cells);
 }
 
-fn play(machines: u8, cells: &[Cell]) {
-    let shop = Shop::open(machines);
+#[test]
+fn the_manual_excuses_only_cells_that_exist() {
+    let cells = Vec::from_iter(Cell::all().map(|cell| cell.to_string()));
+    assert_ne!(excused().count(), 0);
+    for name in excused() {
+        assert!(cells.iter().any(|cell| cell == name), "{name}");
+    }
+}
+
+/// The cells in the manual's comments, such as `<!-- cells: Git-Dead Git-Hung -->`.
+fn excused() -> impl Iterator<Item = &'static str> {
+    let lists = MANUAL.split("<!-- cells:").skip(1);
+    lists.flat_map(|rest| rest.split("-->").next().unwrap_or_default().split_whitespace())
+}
+
+fn play(layout: Layout, cells: &[Cell]) {
+    let shop = Shop::open(layout, cells);
     assert_eq!(heal(&shop), Ok(()), "before any fault");
     let mut wrong = Vec::new();
     for cell in cells {
+        shop.reset_leader();
         let judged = {
             let _fault = Ongoing::begin(&shop, *cell);
             judge(&shop, *cell)
         };
         let healed = heal(&shop);
-        eprintln!("CELL {cell} on {machines}: {judged:?}, healed: {healed:?}");
-        wrong.extend(
-            [judged.err(), healed.clone().err()]
-                .into_iter()
-                .flatten()
-                .map(|why| format!("{cell}: {why}")),
+        eprintln!(
+            "CELL {cell} on m{} of {}: {judged:?}, healed: {healed:?}",
+            layout.victim, layout.machines
         );
+        let faults = [judged.err(), healed.clone().err()].into_iter().flatten();
+        wrong.extend(faults.map(|why| format!("{cell}: {why}")));
         if healed.is_err() {
             break;
         }
@@ -95,46 +123,59 @@ impl Drop for Ongoing<'_> {
 /// What has happened, or why that is wrong.
 fn judge(shop: &Shop, cell: Cell) -> Result<String, String> {
     let began = Instant::now();
-    if cell.heals_itself() {
-        let is_served = within(NOTICED_WITHIN, || shop.complaint().is_none());
-        return outcome(is_served, "healed itself", "it has not healed itself", began);
+    if cell.heals_itself() && within(NOTICED_WITHIN, || shop.complaint().is_none()) {
+        return Ok(format!("healed itself after {} s", began.elapsed().as_secs()));
+    } else if cell.heals_itself() {
+        return Err(format!(
+            "it has not healed itself; the verdict has {:?}",
+            shop.verdict()
+        ));
     }
-    // Only a heartbeat that stays away can tell of the only server.
-    if shop.victim == 1 && cell.0 == Part::Skep {
-        return outcome(
-            shop.verdict().is_none(),
-            "no verdict",
-            "there is a verdict without a server",
-            began,
-        );
+    if cell.1 == Way::Slow && shop.complaint().is_none() {
+        return Ok("the client is served".to_owned());
     }
-    let names = |codes: &[String]| {
-        cell.codes()
-            .iter()
-            .any(|code| codes.iter().any(|one| one == code))
+    let told = if shop.layout.is_muted_by(cell) {
+        Ok("the only server cannot tell".to_owned())
+    } else {
+        await_notice(shop, cell)
     };
-    let is_noticed = within(NOTICED_WITHIN, || {
-        names(&shop.told()) && names(&shop.verdict().unwrap_or_default())
-    });
-    let noticed = outcome(is_noticed, "told", "", began);
     // Requests to a part's own pods may fail while packets to them do.
-    let can_serve = shop.victim > 1 && !matches!(cell.1, Way::Narrow | Way::Flapping);
+    let can_serve = shop.layout.machines > 1 && !matches!(cell.1, Way::Narrow | Way::Flapping | Way::Slow);
     if can_serve && !within(NOTICED_WITHIN / 2, || shop.serves()) {
         return Err("the other machines do not serve all requests".to_owned());
     }
-    noticed.or_else(|_| match shop.complaint() {
-        Some(what) => Err(format!(
-            "{what} fails; the verdict has {:?}, the receiver {:?}",
-            shop.verdict(),
-            shop.told()
-        )),
+    told.or_else(|silence| match shop.complaint() {
+        Some(what) if excused().any(|name| name == cell.to_string()) => {
+            Ok(format!("as the manual says, {what} fails; {silence}"))
+        }
+        Some(what) => Err(format!("{what} fails; {silence}")),
         None => Ok("the client has noticed nothing".to_owned()),
     })
 }
 
-fn outcome(is_right: bool, right: &str, wrong: &str, began: Instant) -> Result<String, String> {
-    let right = is_right.then(|| format!("{right} after {} s", began.elapsed().as_secs()));
-    right.ok_or_else(|| wrong.to_owned())
+/// When the verdict and the receiver have named the part, or what they have instead.
+fn await_notice(shop: &Shop, cell: Cell) -> Result<String, String> {
+    let began = Instant::now();
+    shop.begin_to_use(cell.0);
+    let names = |findings: &[String]| {
+        let mut marks = cell.marks().iter();
+        marks.any(|mark| findings.iter().any(|finding| finding.contains(mark)))
+    };
+    let is_noticed = within(NOTICED_WITHIN, || {
+        if shop.has_codes {
+            names(&shop.told()) && names(&shop.verdict().unwrap_or_default())
+        } else {
+            shop.verdict().is_none_or(|findings| !findings.is_empty())
+        }
+    });
+    if is_noticed {
+        return Ok(format!("told after {} s", began.elapsed().as_secs()));
+    }
+    Err(format!(
+        "the verdict has {:?}, the receiver {:?}",
+        shop.verdict(),
+        shop.told()
+    ))
 }
 
 fn heal(shop: &Shop) -> Result<(), String> {
@@ -143,7 +184,7 @@ fn heal(shop: &Shop) -> Result<(), String> {
         complaint = shop.complaint();
         complaint.is_none()
     });
-    let is_ok = || shop.verdict().is_some_and(|codes| codes.is_empty()) && shop.told().is_empty();
+    let is_ok = || shop.verdict().is_some_and(|findings| findings.is_empty()) && shop.told().is_empty();
     if is_served && within(HEALED_WITHIN, is_ok) {
         return Ok(());
     }

@@ -12,10 +12,16 @@ data:
   name: |
     #!/bin/sh
     busybox timeout 3 busybox nslookup -type=a kubernetes.default.svc.cluster.local >/dev/null && printf 'Content-Type: text/plain\n\nok\n'
+  outside: |
+    #!/bin/sh
+    busybox timeout 6 busybox nslookup -type=a "n$$.test." >/dev/null && printf 'Content-Type: text/plain\n\nok\n'
   row: |
     #!/bin/sh
-    dd if=/dev/zero of=/data/row bs=64k count=1 seek=$(($(stat -c %s /data/row 2>/dev/null || echo 0) / 65536 % 64)) conv=fsync 2>/dev/null &&
-      printf 'Content-Type: text/plain\n\nok\n'
+    for disk in /data /path; do
+      dd if=/dev/zero of=$disk/row$$ bs=64k count=1 conv=fsync 2>/dev/null || exit
+      busybox rm -f $(busybox ls -t $disk/row* | busybox tail -n +32)
+    done
+    printf 'Content-Type: text/plain\n\nok\n'
 ---
 {apiVersion: v1, kind: Service, metadata: {name: web}, spec: {type: LoadBalancer, loadBalancerIP: 192.168.99.200, selector: {app: web}, ports: [{port: 8080}]}}
 ---
@@ -54,5 +60,8 @@ spec:
         - name: main
           image: IMAGE
           command: [httpd, -f, -p, "8080", -h, /www]
-          volumeMounts: [{name: pages, mountPath: /www/cgi-bin}, {name: data, mountPath: /data}]
-      volumes: [{name: pages, configMap: {name: pages, defaultMode: 493}}, {name: data, persistentVolumeClaim: {claimName: rows}}]
+          volumeMounts: [{name: pages, mountPath: /www/cgi-bin}, {name: data, mountPath: /data}, {name: path, mountPath: /path}]
+      volumes:
+        - {name: pages, configMap: {name: pages, defaultMode: 493}}
+        - {name: data, persistentVolumeClaim: {claimName: rows}}
+        - {name: path, hostPath: {path: /srv/path}}
