@@ -234,7 +234,7 @@ codes! {
         "A ready pod has lost a second interface, its carrier or its lease.",
         "Check that network.";
     WorkloadDown: Critical,
-        "A Deployment, StatefulSet or DaemonSet has no available pod. While it starts, only if a pod cannot get its image, or keeps crashing.",
+        "A Deployment, StatefulSet or DaemonSet has no available pod. While it starts, only if a pod keeps crashing, or cannot get its image or a second interface.",
         "Describe the pod that the finding names.";
     WorkloadDegraded: Warning,
         "Such a workload has too few available pods, or its rollout has failed.",

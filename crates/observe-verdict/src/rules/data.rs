@@ -24,7 +24,9 @@ pub(super) fn judge(findings: &mut Findings, state: &State, observed: &Observed,
         let problem = broken_backups(schedule, &servers, now).or_else(|| missing_backups(schedule, now));
         if let Some((code, problem, remedy)) = problem {
             let problem = format!("BackupSchedule {}: {problem}", schedule.metadata.name);
-            findings.add(code, schedule, problem, remedy);
+            findings
+                .add(code, schedule, problem, remedy)
+                .began(schedule.status.stalled_since);
         }
     }
     for (key, space) in &observed.claims {

@@ -83,7 +83,6 @@ fn replicated(findings: &mut Findings, state: &State, now: Time) {
 }
 
 /// A Deployment says whether it is rolling out, which with `Recreate` takes all its pods. For other kinds, only their age tells.
-/// A workload without pods whose next one cannot get its image, or keeps crashing, is not starting.
 fn workload_code(workload: &Object, unready: Option<&Pod>, now: Time) -> Code {
     let progressing = Deployment::from_object(workload)
         .and_then(|one| Condition::find(&one.status.conditions, "Progressing"));
@@ -94,24 +93,25 @@ fn workload_code(workload: &Object, unready: Option<&Pod>, now: Time) -> Code {
         .max(workload.meta().creation_timestamp);
     let is_young = began.is_some_and(|began| now.since(began) < WORKLOAD_START);
     match workload.availability() {
-        Some((0, _)) if unready.is_some_and(|pod| rollout::has_failed(pod) || fails_to_pull(pod)) => {
-            Code::WorkloadDown
-        }
+        Some((0, _)) if unready.is_some_and(|pod| cannot_start(pod)) => Code::WorkloadDown,
         _ if is_young && !has_served && workload.health() != Health::Failed => Code::WorkloadStarting,
         Some((0, _)) => Code::WorkloadDown,
         _ => Code::WorkloadDegraded,
     }
 }
 
-/// The reason between two back-offs, which must not end the finding.
-fn fails_to_pull(pod: &Pod) -> bool {
+/// True if the pod keeps crashing, or cannot get its image or its second interface.
+fn cannot_start(pod: &Pod) -> bool {
     let status = &pod.status;
     let containers = status
         .init_container_statuses
         .iter()
         .chain(&status.container_statuses);
     let mut waiting = containers.filter_map(|container| container.state.waiting.as_ref());
-    waiting.any(|waiting| waiting.reason == "ErrImagePull")
+    rollout::has_failed(pod)
+        // The reason between two back-offs, which must not end the finding.
+        || waiting.any(|waiting| waiting.reason == "ErrImagePull")
+        || failing(&status.conditions, ATTACHED).is_some()
 }
 
 fn pod_problem(state: &State, pod: &Pod, now: Time) -> Option<(Code, String, String)> {

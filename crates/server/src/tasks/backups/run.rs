@@ -22,7 +22,7 @@ const ERRORS_SHOWN: usize = 3;
 const NAMES_SHOWN: usize = 19;
 
 /// A repository that moves no data for this long is reported.
-const STALL_SHOWN: Duration = Duration::from_secs(60);
+const STALL_SHOWN: Duration = Duration::from_secs(45);
 const SUPERVISION_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) struct Run<'a> {
