@@ -26,6 +26,7 @@ mod resources;
 mod stack_networks;
 mod stats;
 mod storage;
+mod survivors;
 mod update;
 mod usage;
 mod warnings;

@@ -17,7 +17,7 @@ use bollard::{
 use futures::{StreamExt, TryStreamExt, stream};
 use skep_agent_runtime::{Container, ContainerId, RunState, RuntimeError};
 
-use super::{convert, error};
+use super::{convert, error, survivors};
 
 /// Additional time for the engine to notice and report an exit after the grace period.
 const STOP_MARGIN: Duration = Duration::from_secs(60);
@@ -93,7 +93,7 @@ async fn removed_by_other(client: &Client, id: &str, failure: Error) -> Result<(
 
 pub(super) async fn find(client: &Client, id: &str) -> Result<Option<Container>, RuntimeError> {
     match client.inspect_container(id, None).await {
-        Ok(found) => Ok(Some(convert::container(found))),
+        Ok(found) => Ok(Some(survivors::settle(convert::container(found)).await)),
         Err(failure) if error::is_not_found(&failure) => Ok(None),
         Err(failure) => Err(error::from(failure)),
     }

@@ -171,3 +171,24 @@ fn a_container_that_dies_while_containerd_or_its_shim_hangs_is_unready_and_comes
         site.until(1, &format!("skep get pods | grep -E '^{name}.* 1/1 +Running +1'"));
     }
 }
+
+#[test]
+fn a_container_that_outlives_its_shim_is_gone_before_its_successor_starts() {
+    let site = on_docker_28();
+    // As on a starved machine, containerd gives up its clean-up after the shim.
+    site.ok(
+        1,
+        r#"kill "$(cat /run/docker.pid)"; while [ -e /run/docker.pid ]; do sleep 0.1; done
+printf '%s\n' 'version = 2' 'disabled_plugins = ["io.containerd.grpc.v1.cri"]' '[timeouts]' '"io.containerd.timeout.shim.cleanup" = "1ms"' >containerd.toml
+export PATH=/mnt/bin:$PATH
+setsid containerd -c containerd.toml >containerd.log 2>&1 &
+setsid dockerd --containerd /run/containerd/containerd.sock >>dockerd.log 2>&1 &"#,
+    );
+    site.until(1, "DOCKER_API_VERSION=1.44 docker info");
+    let copies = "pgrep -cf '^sleep 31415'";
+    deploy(&site, "default", "db", 1, "command: [sleep, '31415']");
+    let first = site.ok(1, "pgrep -f '^sleep 31415'");
+    site.ok(1, &format!("kill -9 $(ps -o ppid= -p {})", first.trim()));
+    site.until(1, &format!("pgrep -f '^sleep 31415' | grep -vx {}", first.trim()));
+    assert_eq!(site.ok(1, copies).trim(), "1");
+}
