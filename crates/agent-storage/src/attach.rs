@@ -8,6 +8,9 @@ use skep_api::{
     AccessMode, ObjectKey, PersistentVolume, PersistentVolumeClaim, Pod, Volume, VolumeMode, well_known,
 };
 
+use skep_agent_node::clock;
+use skep_observe_evidence::place::{Moment, Places};
+
 use super::{
     Result, Storage, StorageError,
     attachment::attached,
@@ -105,11 +108,14 @@ async fn attach_one(storage: &Arc<Storage>, pod: &Arc<Pod>, source: &Volume) -> 
             drop(directory.resize(size_bytes(&volume)));
         }
         let group = (backend.takes_fs_group() && !record.read_only).then_some(&*pod);
-        bind(
-            &backend.open()?.path,
-            group,
-            &storage.volumes.mount_point(&pod, &source)?,
-        )
+        let path = backend.node_path();
+        let places = Places::of_agent(&storage.data_dir);
+        path.iter()
+            .try_for_each(|path| places.check(path, Moment::Start))?;
+        let opened = backend.open()?;
+        path.iter()
+            .try_for_each(|path| places.enter(path, Moment::Start, clock::now()))?;
+        bind(&opened.path, group, &storage.volumes.mount_point(&pod, &source)?)
     })
     .await
 }

@@ -114,6 +114,15 @@ impl Backend {
         }
     }
 
+    /// The path of a `local` or `hostPath` volume. It need not exist.
+    pub(super) fn node_path(&self) -> Option<PathBuf> {
+        match self {
+            Self::Local(path) => Some(path.clone()),
+            Self::HostPath(source) => Some(absolute(&source.path).into()),
+            _ => None,
+        }
+    }
+
     /// As in Kubernetes, `fsGroup` leaves NFS and host paths alone.
     pub(super) fn takes_fs_group(&self) -> bool {
         matches!(self, Self::Local(_)) || matches!(self, Self::Directory(directory) if directory.is_local())

@@ -8,8 +8,9 @@ use std::{
 };
 
 use nix::unistd::syncfs;
-use skep_agent_node::volumes::walk;
+use skep_agent_node::{clock, volumes::walk};
 use skep_api::{CsiVolumeSource, StorageDriver, VolumeLimit};
+use skep_observe_evidence::place::{Moment, Places};
 use skep_sys::file::{Durability, rename, sync_dir};
 
 use super::{
@@ -139,6 +140,7 @@ impl Directory {
         } else {
             // The path is not created: its disk may only be unmounted.
             fs::metadata(path).at("find the class's path", Path::new(path))?;
+            Places::of_agent(&self.data_dir).enter(Path::new(path), Moment::Start, clock::now())?;
             Opened::plain(path)
         };
         Ok(root.join(&self.source.volume_handle))

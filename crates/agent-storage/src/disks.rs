@@ -13,7 +13,7 @@ use skep_agent_node::spec::absolute;
 use skep_agent_runtime::blocking::blocking;
 use skep_api::PersistentVolume;
 use skep_observe_evidence::disk::{DiskWatch, Need, ROUND_EVERY};
-use skep_sys::mountinfo::{self, Mount};
+use skep_sys::mountinfo::{self, Mount, mount_of, without_symlinks};
 use tokio::{
     task::{JoinHandle, spawn_blocking},
     time::{MissedTickBehavior, interval, timeout},
@@ -22,7 +22,8 @@ use tokio::{
 use super::{
     Storage,
     backend::Backend,
-    read_only::{self, Access, mount_of},
+    places::PlaceWatch,
+    read_only::{self, Access},
 };
 
 /// How long a round waits for the symlinks of new paths to be followed.
@@ -51,10 +52,12 @@ pub async fn watch_disks(storage: Arc<Storage>) {
         return std::future::pending().await;
     }
     let mut disks = Disks::default();
+    let mut places = PlaceWatch::default();
     let mut ticks = interval(ROUND_EVERY);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
+        places.round(&storage);
         disks.round(&storage).await;
     }
 }
@@ -129,6 +132,12 @@ fn used_paths(storage: &Storage) -> Vec<(PathBuf, Need)> {
         own.filter(|path| path.is_absolute())
             .map(|path| (path.clone(), Need::Write)),
     );
+    paths.extend(data_paths(storage));
+    paths
+}
+
+/// The paths with the data of volumes and of pods.
+pub(super) fn data_paths(storage: &Storage) -> Vec<(PathBuf, Need)> {
     let mut pods = storage.roster.all();
     pods.retain(|pod| !pod.is_terminal());
     let assigned = storage.objects.volumes().into_iter();
@@ -144,7 +153,7 @@ fn used_paths(storage: &Storage) -> Vec<(PathBuf, Need)> {
             .volume(&storage.objects.claim(&key)?.spec.volume_name)
     });
     let volumes = assigned.filter(here).chain(mounted);
-    paths.extend(volumes.filter_map(|volume| path_of(&storage.data_dir, &volume)));
+    let mut paths = Vec::from_iter(volumes.filter_map(|volume| path_of(&storage.data_dir, &volume)));
     for mounted in pods.iter().flat_map(|pod| pod.spec.data_paths()) {
         let need = if mounted.is_written {
             Need::WriteUnlessAlwaysReadOnly
@@ -167,21 +176,6 @@ fn path_of(data_dir: &Path, volume: &PersistentVolume) -> Option<(PathBuf, Need)
         Backend::HostPath(source) => Some((absolute(&source.path).into(), Need::WriteUnlessAlwaysReadOnly)),
         _ => None,
     }
-}
-
-/// The path need not exist yet. Blocks.
-fn without_symlinks(path: &Path) -> PathBuf {
-    let resolve = |ancestor: &Path| {
-        Some(
-            ancestor
-                .canonicalize()
-                .ok()?
-                .join(path.strip_prefix(ancestor).ok()?),
-        )
-    };
-    path.ancestors()
-        .find_map(resolve)
-        .unwrap_or_else(|| path.to_owned())
 }
 
 /// A file system that the kernel has made read-only was not meant to be so, even if this agent has never seen it writable. Blocks.
@@ -232,7 +226,7 @@ mod tests {
         let mounts = mounts.map(|(device, point)| Mount {
             device: device.to_owned(),
             point: point.into(),
-            is_shared: false,
+            ..Mount::default()
         });
         let paths = [
             ("/var/lib/skep", Need::Write),

@@ -55,6 +55,9 @@ pub enum StorageError {
     /// The volume is not in a state for this.
     #[error("{0}")]
     NotNow(String),
+    /// A path does not lead to the disk with its data.
+    #[error(transparent)]
+    Misplaced(#[from] skep_observe_evidence::place::Misplaced),
     /// A file operation has failed.
     #[error(transparent)]
     Files(#[from] VolumeError),

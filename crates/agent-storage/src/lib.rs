@@ -23,6 +23,7 @@ mod loop_file;
 mod manage;
 mod mounts;
 mod pause;
+mod places;
 mod populate;
 mod program;
 mod quota;

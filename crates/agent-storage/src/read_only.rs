@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path};
 
-use skep_sys::mountinfo::{self, Mount};
+use skep_sys::mountinfo::{self, mount_of};
 
 /// The file systems that the kernel makes read-only after an error.
 const READ_ONLY_AFTER_ERROR: [&str; 7] = ["ext2", "ext3", "ext4", "btrfs", "f2fs", "vfat", "exfat"];
@@ -16,13 +16,6 @@ pub(super) enum Access {
     ReadOnly,
     /// None takes writes, although one was mounted for that.
     Failed,
-}
-
-/// The mount that has this path, which is without symlinks.
-pub(super) fn mount_of<'a>(mounts: &'a [Mount], path: &Path) -> Option<&'a Mount> {
-    // Of several mounts at one point, the last is on top.
-    let enclosing = mounts.iter().filter(|mount| path.starts_with(&mount.point));
-    enclosing.max_by_key(|mount| mount.point.as_os_str().len())
 }
 
 /// True if the files at this path cannot change, whichever mount of them a pod has. Blocks.

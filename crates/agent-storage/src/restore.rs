@@ -9,6 +9,7 @@ use futures::{Stream, TryStreamExt, stream};
 use skep_agent_node::spec::label;
 use skep_agent_runtime::blocking::blocking;
 use skep_api::{PersistentVolume, VolumeData};
+use skep_observe_evidence::place::{Moment, Places};
 use skep_proto::{ExistingFiles, VolumeContent};
 use skep_sys::file::{Durability, Mode, replace};
 
@@ -84,6 +85,7 @@ pub async fn restore_in_place(
 }
 
 async fn fill(storage: &Storage, source: &Source, upload: Upload<impl Pieces>) -> Result<Option<PathBuf>> {
+    source.check_place(storage, Moment::Start).await?;
     let target = target(storage, source).await?;
     let path = target.path.clone();
     let existing = upload.existing;
@@ -94,7 +96,15 @@ async fn fill(storage: &Storage, source: &Source, upload: Upload<impl Pieces>) -
     let unpacked = upload.unpack(&staging.data()).await;
     let writer = source.writers(storage).await?.pop();
     let writer = writer.map(|one| one.labels.get(label::POD_NAME).cloned().unwrap_or(one.id));
-    blocking(move || unpacked.and_then(|()| staging.commit(existing, writer))).await
+    let (places, path) = (Places::of_agent(&storage.data_dir), source.node_path(storage));
+    blocking(move || {
+        let aside = unpacked.and_then(|()| staging.commit(existing, writer))?;
+        if let Some(path) = &path {
+            places.accept(path).at("update the record of", path)?;
+        }
+        Ok(aside)
+    })
+    .await
 }
 
 /// The place of the files, which need not exist.

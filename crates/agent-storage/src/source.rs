@@ -5,12 +5,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use skep_agent_node::{
-    spec::absolute,
-    volumes::{tmpfs::mounts_below, walk::there},
-};
+use skep_agent_node::volumes::{tmpfs::mounts_below, walk::there};
 use skep_agent_runtime::{Container, VolumeLocation, blocking::blocking};
-use skep_api::{PersistentVolume, hash::fnv, host_paths::is_within};
+use skep_api::{PersistentVolume, Time, hash::fnv, host_paths::is_within};
+use skep_observe_evidence::place::{Moment, Places};
 use skep_proto::{VolumeContent, VolumeUsage};
 
 use super::{
@@ -64,7 +62,11 @@ impl Source {
             }
             opened => opened?,
         };
+        let (places, path) = (Places::of_agent(&storage.data_dir), self.node_path(storage));
         blocking(move || {
+            found.began_millis = path
+                .and_then(|path| places.began(&path))
+                .map_or(0, Time::as_millis);
             // Half the files of an interrupted restore must not pass for the data.
             let is_interrupted = data.path.join(in_place::STAGING).exists();
             found.set_content(if is_interrupted {
@@ -95,16 +97,14 @@ impl Source {
     pub(super) fn node_path(&self, storage: &Storage) -> Option<PathBuf> {
         match self {
             Self::Path(path) => Some(path.into()),
-            Self::Volume(volume) => match Backend::of(&storage.data_dir, volume).ok()? {
-                Backend::Local(path) => Some(path),
-                Backend::HostPath(source) => Some(absolute(&source.path).into()),
-                _ => None,
-            },
+            Self::Volume(volume) => Backend::of(&storage.data_dir, volume).ok()?.node_path(),
         }
     }
 
     /// Its files. The caller holds its lock: mounting must not coincide with another mount of a loop file, or with its expansion.
     pub(super) async fn open(&self, storage: &Storage) -> Result<Opened> {
+        // The pods may write to another directory than the path now names.
+        self.check_place(storage, Moment::InUse).await?;
         let path = match self {
             Self::Path(path) => path.into(),
             Self::Volume(volume) => match Backend::of(&storage.data_dir, volume)? {
@@ -114,6 +114,15 @@ impl Source {
         };
         let data_dir = storage.data_dir.clone();
         blocking(move || resolve(&path, &data_dir).map(Opened::plain)).await
+    }
+
+    /// Fails for a path that does not lead to the disk with its data.
+    pub(super) async fn check_place(&self, storage: &Storage, moment: Moment) -> Result<()> {
+        let Some(path) = self.node_path(storage) else {
+            return Ok(());
+        };
+        let places = Places::of_agent(&storage.data_dir);
+        blocking(move || Ok(places.check(&path, moment)?)).await
     }
 
     /// Temporary copies are made beside this path: on the volume's own disk, or else in the agent's data directory.

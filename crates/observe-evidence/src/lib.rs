@@ -5,6 +5,7 @@
 
 pub mod disk;
 mod ledger;
+pub mod place;
 
 pub use ledger::{FAULTS_MAX, Ledger, Witness, bounded};
 pub use skep_proto::{Evidence, Fault, Part};

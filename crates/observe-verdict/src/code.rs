@@ -71,6 +71,7 @@ impl Code {
         match self {
             // The machine has missed several checks already.
             Self::DiskFailing
+            | Self::DataMisplaced
             | Self::EngineFailing
             | Self::ShimFailing
             | Self::DnsFailing
@@ -107,6 +108,9 @@ codes! {
     DiskFailing: Critical,
         "A disk of a machine is full, has no inodes, is read-only or does not answer.",
         "Free space, or look for errors in `dmesg`. Back up a read-only disk now.";
+    DataMisplaced: Critical,
+        "A path with data does not lead to the disk that has it: that is not mounted, or another one is. New pods and backups wait.",
+        "Mount the disk. To go on with what is there, run `skep agent accept PATH` on that machine, and restart the path's pods.";
     LogRefusesWrites: Critical,
         "A server cannot add to its log. While it leads, nothing can be changed, and pods' states are out of date.",
         "Free space on the disk with its data directory.";

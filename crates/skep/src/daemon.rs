@@ -14,7 +14,7 @@ use skep_pki::{
 };
 use skep_upgrade::Host;
 
-use crate::up::notify;
+use crate::{data_directory, up::notify};
 
 /// Arguments common to all daemons.
 #[derive(Args, Clone, Debug, Default)]
@@ -28,8 +28,9 @@ pub(crate) struct DaemonArgs {
 }
 
 impl DaemonArgs {
-    /// Sets process limits and checks the data directory; problems are only logged.
-    pub(crate) fn prepare(&self, data_dir: &Path) {
+    /// Waits for the data directory's disk, sets process limits, and checks the directory; other problems are only logged.
+    pub(crate) async fn prepare(&self, data_dir: &Path, config_file: &Path) {
+        data_directory::claim(data_dir, config_file).await;
         raise_files();
         if let Err(error) = prctl::set_dumpable(self.core_dumps) {
             eprintln!("warning: core dumps cannot be turned off: {error}");

@@ -8,6 +8,7 @@ mod args;
 mod cli;
 mod commands;
 mod daemon;
+mod data_directory;
 mod operation;
 mod passphrase;
 mod shutdown;

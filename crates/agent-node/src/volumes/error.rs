@@ -2,6 +2,8 @@
 
 use std::{io, path::Path};
 
+use skep_observe_evidence::place::Misplaced;
+
 use crate::spec::FieldError;
 
 /// Why a volume cannot be set up. All are worth a retry, as missing objects may be created later.
@@ -42,6 +44,9 @@ pub enum VolumeError {
         /// The expected type, such as `directory`.
         wanted: &'static str,
     },
+    /// The path does not lead to the disk with its data.
+    #[error(transparent)]
+    Misplaced(#[from] Misplaced),
     /// The `subPath` of a mount does not exist.
     #[error("subPath {sub_path:?} is not in volume {volume:?}")]
     NoSubPath {

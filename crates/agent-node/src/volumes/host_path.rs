@@ -7,7 +7,7 @@ use std::{
     path::Path,
 };
 
-use skep_api::{HostPathType, HostPathVolumeSource, Pod, stack::CONTAINER_OPTIONS};
+use skep_api::{Container, HostPathType, HostPathVolumeSource, Pod, stack::CONTAINER_OPTIONS};
 
 use super::VolumeError;
 use crate::spec::absolute;
@@ -35,6 +35,20 @@ pub(super) fn only_grants(pod: &Pod, volume: &str) -> bool {
         .all_containers()
         .flat_map(|container| &container.volume_mounts);
     pod.metadata.annotations.contains_key(CONTAINER_OPTIONS) && mounts.all(|mount| mount.name != volume)
+}
+
+/// The paths to which the container writes data.
+pub(super) fn with_data<'a>(pod: &'a Pod, container: &'a Container) -> impl Iterator<Item = String> + 'a {
+    let written = container.volume_mounts.iter().filter(|mount| !mount.read_only);
+    written.filter_map(|mount| {
+        let volume = pod.spec.volumes.iter().find(|volume| volume.name == mount.name)?;
+        let path = absolute(&volume.host_path.as_ref()?.path);
+        let is_data = pod
+            .spec
+            .data_paths()
+            .any(|data| Path::new(&data.path) == Path::new(&path));
+        is_data.then_some(path)
+    })
 }
 
 fn make(source: &HostPathVolumeSource, path: &Path, wanted: &'static str) -> Result<(), VolumeError> {

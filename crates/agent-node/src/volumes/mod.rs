@@ -30,6 +30,7 @@ use std::{
 
 use skep_agent_runtime::Mount;
 use skep_api::{Container, FileKeySelector, MountPropagation, Pod, Volume, VolumeMount};
+use skep_observe_evidence::place::{Moment, Places};
 use skep_sys::file::{Durability, rename};
 
 use crate::spec::{Facts, Sources, absolute};
@@ -45,6 +46,7 @@ pub const HIDDEN_BYTES: u64 = 1 << 60;
 #[derive(Clone, Debug)]
 pub struct Volumes {
     pod_paths: PodPaths,
+    places: Places,
 }
 
 impl Volumes {
@@ -52,6 +54,7 @@ impl Volumes {
     pub fn new(data_dir: &Path) -> Self {
         Self {
             pod_paths: PodPaths::new(data_dir),
+            places: Places::of_agent(data_dir),
         }
     }
 
@@ -90,6 +93,14 @@ impl Volumes {
     /// The mounts for a run of a container: its volume mounts, and the file for its termination message. The volumes have
     /// to be set up. The `tmpfs` mounts of a Compose service are emptied.
     pub fn mounts(&self, pod: &Pod, container: &Container, attempt: u32) -> Result<Vec<Mount>, VolumeError> {
+        let moment = if attempt > 0 {
+            Moment::Restart
+        } else {
+            Moment::Start
+        };
+        for path in host_path::with_data(pod, container) {
+            self.places.enter(Path::new(&path), moment, crate::clock::now())?;
+        }
         let mut mounts = Vec::new();
         if attempt > 0 {
             for volume in empty_dir::of_one_run(pod, container) {
@@ -298,6 +309,9 @@ impl Volumes {
     ) -> Result<PathBuf, VolumeError> {
         if let Some(host_path) = &volume.host_path {
             if !host_path::only_grants(pod, &volume.name) {
+                // First: the path must not be created below a disk that is late.
+                self.places
+                    .check(Path::new(&absolute(&host_path.path)), Moment::Start)?;
                 host_path::check(host_path)?;
             }
             return Ok(absolute(&host_path.path).into());

@@ -15,6 +15,7 @@ use super::{Footprint, ResetError};
 /// Files in an agent's directory, in the order of removal.
 const AGENT: &[&str] = &[
     "pods",
+    skep_observe_evidence::place::DIRECTORY,
     "seccomp",
     "images",
     "pinned-images",

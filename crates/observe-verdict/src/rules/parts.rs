@@ -78,6 +78,13 @@ fn explain(fault: &Fault, machine: &str) -> (Code, String, String) {
                 "on {machine}, see `df`, `df -i` and `dmesg`; free some space, or back up and replace the disk"
             ),
         ),
+        Part::Place => (
+            Code::DataMisplaced,
+            format!("the path {name}"),
+            format!(
+                "mount the right disk; or, to go on with what is there, run `skep agent accept PATH` on {machine}, and restart its pods"
+            ),
+        ),
         Part::Netd => (Code::DnsFailing, "the pods' DNS (skep netd)".into(), replaced()),
         Part::Proxy => (Code::ProxyFailing, "the proxy for Ingresses".into(), replaced()),
         Part::Routes => (

@@ -1,5 +1,6 @@
 //! `skep agent`: runs this machine as a node, shows its pods, or shuts it down.
 
+mod accept;
 mod falco;
 mod local;
 mod run;
@@ -55,6 +56,8 @@ enum Action {
     Logs(local::LogsArgs),
     /// Stop this node's pods and release its addresses and volumes, before the machine goes down
     Shutdown(shutdown::ShutdownArgs),
+    /// Go on with what a path leads to now, although its data was on another disk
+    Accept(accept::AcceptArgs),
     /// Raise alerts for Falco's JSON output, read from standard input
     Falco(HereArgs),
     /// Read a checkpoint's store; the agent runs this before it opens the store itself
@@ -112,7 +115,10 @@ struct RunArgs {
 pub(crate) async fn run(mut args: AgentArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
     match args.action {
         None => {
-            args.run.daemon.prepare(&args.run.data_dir);
+            args.run
+                .daemon
+                .prepare(&args.run.data_dir, ctx.config_path())
+                .await;
             args.run.daemon.unseal(&args.run.data_dir, Scope::Agent)?;
             if let Some(file) = &args.run.token_file {
                 let has_joined = TlsFiles::in_data_dir(&args.run.data_dir).has_joined();
@@ -120,6 +126,7 @@ pub(crate) async fn run(mut args: AgentArgs, ctx: &Context) -> anyhow::Result<Ex
             }
             run::run(&args.run).await
         }
+        Some(Action::Accept(args)) => accept::run(&args, ctx),
         Some(Action::Falco(here)) => falco::run(&here, ctx).await,
         Some(Action::CheckCheckpoint { directory }) => Ok(skep_agent::check_checkpoint(&directory)),
         Some(Action::Shutdown(args)) => shutdown::run(&args).await,

@@ -21,6 +21,7 @@ use skep_client::{
 };
 
 use super::server::DATA_DIR;
+use crate::data_directory;
 
 /// Arguments of `skep reset`.
 #[derive(Args, Clone, Debug)]
@@ -76,6 +77,7 @@ pub(crate) async fn run(args: ResetArgs, ctx: &Context) -> anyhow::Result<ExitCo
         .iter()
         .any(|directory| args.data_dir.join(directory).exists());
     reset.remove(&found, print_step).await?;
+    data_directory::release(&args.data_dir, ctx.config_path())?;
     if let Some((names, config)) = contexts {
         let path = ctx.config_path();
         config.save(path)?;

@@ -141,7 +141,10 @@ struct RunArgs {
 pub(crate) async fn run(mut args: ServerArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
     match args.action {
         None => {
-            args.run.daemon.prepare(&args.run.data_dir);
+            args.run
+                .daemon
+                .prepare(&args.run.data_dir, ctx.config_path())
+                .await;
             args.run.daemon.unseal(&args.run.data_dir, Scope::Server)?;
             let has_joined = args.run.data_dir.join(MEMBER_FILE).exists();
             if let Some(file) = &args.run.token_file {

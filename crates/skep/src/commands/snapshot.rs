@@ -101,7 +101,7 @@ pub(crate) async fn run(args: SnapshotArgs, ctx: &Context) -> anyhow::Result<Exi
             let kept = tokio::task::spawn_blocking(move || skep_server::inspect(&file, &opener)).await??;
             output::write(&shown(&kept))?;
         }
-        Action::Restore(args) => restore::run(args).await?,
+        Action::Restore(args) => restore::run(args, ctx.config_path()).await?,
     }
     Ok(ExitCode::SUCCESS)
 }

@@ -12,7 +12,7 @@ use crate::up::{self, args::UpArgs};
 /// # Errors
 /// If the cluster cannot be started, or a part of it fails.
 pub(crate) async fn run(args: UpArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
-    args.daemon.prepare(&args.data_dir);
+    args.daemon.prepare(&args.data_dir, ctx.config_path()).await;
     args.daemon.unseal(&args.data_dir, Scope::Up)?;
     up::run(&args, ctx.config_path()).await?;
     Ok(ExitCode::SUCCESS)

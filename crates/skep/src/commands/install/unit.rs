@@ -149,6 +149,8 @@ impl fmt::Display for Unit {
 Description={description}
 # Pods start without a link and without the right time, so the service waits for neither.
 After=network.target docker.service
+# RequiresMountsFor would give up on a late disk. skep itself waits for that.
+After={}
 {engine}StartLimitIntervalSec=0
 
 [Service]
@@ -168,9 +170,25 @@ OOMScoreAdjust=-900
 [Install]
 WantedBy=multi-user.target
 ",
+            mount_units(&self.data_dir),
             command.join(" ")
         )
     }
+}
+
+/// The names of the units that may mount a path, as systemd.unit(5) escapes them. systemd ignores those that do not exist.
+fn mount_units(path: &Path) -> String {
+    let name = |point: &Path| {
+        let relative = point.strip_prefix("/").ok()?.as_os_str().as_encoded_bytes();
+        let escaped = relative.iter().enumerate().map(|(index, byte)| match *byte {
+            b'/' => "-".to_owned(),
+            b'.' if index > 0 => ".".to_owned(),
+            byte if byte.is_ascii_alphanumeric() || b":_".contains(&byte) => char::from(byte).to_string(),
+            byte => format!("\\x{byte:02x}"),
+        });
+        (!relative.is_empty()).then(|| String::from_iter(escaped) + ".mount")
+    };
+    Vec::from_iter(PathBuf::from_iter(path.components()).ancestors().filter_map(name)).join(" ")
 }
 
 fn requirements(flags: &ArgMatches) -> Requirements {
@@ -246,6 +264,14 @@ fn quote(word: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_unit_follows_each_mount_that_may_have_its_data() {
+        assert_eq!(
+            mount_units(Path::new("/.mnt/usb-1/sk ep/")),
+            r"\x2emnt-usb\x2d1-sk\x20ep.mount \x2emnt-usb\x2d1.mount \x2emnt.mount"
+        );
+    }
 
     fn unit(line: &str) -> anyhow::Result<Unit> {
         let words: Vec<_> = line.split(' ').map(str::to_owned).collect();

@@ -1,11 +1,15 @@
 //! `skep snapshot restore`: restores a saved state, replacing its cluster or creating another one.
 
-use std::path::{Path, PathBuf};
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+};
 
 use clap::Args;
 use skep_cli::output;
 use skep_deploy::volume::restore::latest;
 use skep_server::{SnapshotSummary, Successor};
+use skep_volume_backup::Backup;
 
 use super::{OpenArgs, opening};
 use crate::{
@@ -55,28 +59,56 @@ enum ForkReason {
 ///
 /// # Errors
 /// If the file cannot be decrypted or is damaged, or the directory is in use.
-pub(super) async fn run(args: RestoreArgs) -> anyhow::Result<()> {
+pub(super) async fn run(args: RestoreArgs, config_file: &Path) -> anyhow::Result<()> {
     let Some(location) = &args.repository else {
-        return from_file(args.file.clone().unwrap_or_default(), &args).await;
+        return from_file(args.file.clone().unwrap_or_default(), &args, config_file).await;
     };
     let repository = repository_at(location, args.cacert.as_deref(), &args.opens.passphrase)?;
     let backups = repository.open().await?;
     let backup = latest(&backups, args.backup.as_deref(), "")?;
     let file = state_of(&repository, backup).await?;
-    from_file(file.path().to_owned(), &args).await?;
+    from_file(file.path().to_owned(), &args, config_file).await?;
     if let Some(range) = skep_server::service_range(file.path())? {
         output::write(&format!(
             "The site's Services had their addresses from: --service-cidr {range}\n"
         ))?;
     }
-    let label = &backup.label;
-    output::write(&format!(
-        "The data is not back yet. Once the nodes are ready, run: skep backup restore {} -A --backup {}\n",
-        label.schedule, label.name
-    ))
+    let command = |backup: &&Backup| {
+        format!(
+            "skep backup restore {} -A --backup {}\n",
+            backup.label.schedule, backup.label.name
+        )
+    };
+    let commands = Vec::from_iter(with_all_data(&backups, backup).iter().map(command));
+    output::write(&match &commands[..] {
+        [only] => format!("The data is not back yet. Once the nodes are ready, run: {only}"),
+        _ => format!(
+            "The data is not back yet. Once the nodes are ready, run these in this order; each reports the data that only a later one has:\n  {}",
+            commands.join("  ")
+        ),
+    })
 }
 
-async fn from_file(file: PathBuf, args: &RestoreArgs) -> anyhow::Result<()> {
+/// The chosen backup, and the last earlier one of each other schedule of its cluster that has further data; the newest first.
+fn with_all_data<'a>(backups: &'a [Backup], chosen: &'a Backup) -> Vec<&'a Backup> {
+    let earlier = backups
+        .iter()
+        .rev()
+        .skip_while(|other| other.label != chosen.label);
+    let mut schedules = BTreeSet::from([&chosen.label.schedule]);
+    let mut all = vec![chosen];
+    for other in earlier.filter(|other| other.label.cluster == chosen.label.cluster && other.is_useful()) {
+        let has_more = other
+            .sources()
+            .any(|source| !all.iter().any(|one| one.has(source)));
+        if schedules.insert(&other.label.schedule) && has_more {
+            all.push(other);
+        }
+    }
+    all
+}
+
+async fn from_file(file: PathBuf, args: &RestoreArgs, config_file: &Path) -> anyhow::Result<()> {
     let home = args.data_dir.clone();
     let directory = home.join("server");
     let opener = opening(&file, &args.opens).await?;
@@ -90,6 +122,8 @@ async fn from_file(file: PathBuf, args: &RestoreArgs) -> anyhow::Result<()> {
     let text = restore_summary(&saved, beside.as_ref(), &home);
     let restore = move || skep_server::restore(&file, &opener, (&home, &directory), &keys, successor);
     tokio::task::spawn_blocking(restore).await??;
+    // The disk may be a new one.
+    crate::data_directory::release(&args.data_dir, config_file)?;
     output::write(&text)
 }
 
