@@ -71,6 +71,12 @@ impl Label {
         )
     }
 
+    /// When the backup began, by its name.
+    pub fn time(&self) -> Option<Time> {
+        let timestamp = jiff::Timestamp::strptime("%Y%m%d-%H%M%S%.f %z", format!("{} +0000", self.name));
+        timestamp.ok().map(Time::from)
+    }
+
     /// True for the backups of one schedule in one cluster.
     pub fn is_of_same_series(&self, other: &Self) -> bool {
         (&self.cluster, &self.schedule) == (&other.cluster, &other.schedule)

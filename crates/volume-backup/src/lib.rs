@@ -10,6 +10,6 @@ mod label;
 pub mod objects;
 mod restic;
 
-pub use catalog::{Backup, DROPPED_KEPT_DAYS, Outcome};
+pub use catalog::{Backup, DROPPED_KEPT_DAYS, Outcome, SeriesWriter, series_age};
 pub use label::{Label, NodePath, Part, Source};
 pub use restic::{CA, CREDENTIALS, Error, PASSWORD, Repository, SSH_KEYS, Saved};

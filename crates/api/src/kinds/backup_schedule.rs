@@ -202,10 +202,14 @@ impl<'a> SftpLogin<'a> {
 impl BackupSchedule {
     /// Annotation: a new value asks for a backup now.
     pub const REQUEST: &'static str = marks::BACKUP_REQUEST;
+    /// Annotation: lets the schedule go on after a backup that it has not made. That backup's name, or the value of the request.
+    pub const FOLLOWS: &'static str = marks::BACKUP_FOLLOWS;
     /// Annotation: a new value ends the backup that is under way.
     pub const CANCEL: &'static str = marks::BACKUP_CANCEL;
     /// Service annotation: its load balancer's addresses in a backup, separated by commas. A pool prefers them while they are free.
     pub const ADDRESSES: &'static str = marks::BACKUP_ADDRESSES;
+    /// StatefulSet annotation: its `currentRevision` in a backup, for as long as it has no status.
+    pub const CURRENT_REVISION: &'static str = marks::BACKUP_REVISION;
     /// Pod annotation: a command for `sh`, run before a volume of the pod is copied.
     pub const BEFORE: &'static str = marks::BACKUP_BEFORE;
     /// Pod annotation: a command for `sh`, run after that, also if it has failed.

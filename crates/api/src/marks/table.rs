@@ -230,8 +230,12 @@ marks! {
     ATTACHED_VOLUME = "skep.io/volume", Annotation, &["VolumeAttachment"], Name, Skep, [Servers];
     /// A new value asks for a backup now.
     BACKUP_REQUEST = "backup.skep.io/request", Annotation, &["BackupSchedule"], Text, Author, [Servers];
+    /// Lets the schedule go on after a backup that it has not made: that backup's name, or the value of its request.
+    BACKUP_FOLLOWS = "backup.skep.io/follows", Annotation, &["BackupSchedule"], Text, Author, [Servers];
     /// A new value ends the backup that is under way.
     BACKUP_CANCEL = "backup.skep.io/cancel", Annotation, &["BackupSchedule"], Text, Author, [Servers];
+    /// The revision of its pods below the partition in a backup. It counts until the restored object has a status.
+    BACKUP_REVISION = "backup.skep.io/current-revision", Annotation, &["StatefulSet"], Name, Skep, [Servers];
     /// Its load balancer's addresses in a backup, which a pool prefers while they are free.
     BACKUP_ADDRESSES = "backup.skep.io/addresses", Annotation, &["Service"], List, Skep, [Servers];
     /// A command for `sh`, run in the pod before one of its volumes is copied.

@@ -92,6 +92,8 @@ impl Controller for StatefulSetController {
         if adoption::is_awaited(ctx.state, set, set.status.observed_generation) {
             return result;
         }
+        let restored = with_restored_revision(set);
+        let set = restored.as_ref().unwrap_or(set);
         let revisions = Revisions::follow(ctx, set, &set.spec.template, &mut result);
         let members = Members::of(ctx.state, set);
         let update = &revisions.update.metadata.name;
@@ -130,6 +132,18 @@ impl Controller for StatefulSetController {
         }
         result
     }
+}
+
+/// A restore creates the set without its status, which alone says what the pods below its partition run.
+fn with_restored_revision(set: &StatefulSet) -> Option<StatefulSet> {
+    let saved = set
+        .metadata
+        .annotations
+        .get(skep_api::BackupSchedule::CURRENT_REVISION);
+    let saved = saved.filter(|_| set.status.current_revision.is_empty())?;
+    let mut set = set.clone();
+    set.status.current_revision.clone_from(saved);
+    Some(set)
 }
 
 /// The limits of a rolling update; `None` if pods are only replaced by hand.

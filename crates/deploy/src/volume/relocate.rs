@@ -3,8 +3,8 @@
 use anyhow::{bail, ensure};
 use serde_json::Value;
 use skep_api::{
-    ClaimPhase, Node, PersistentVolume, PersistentVolumeClaim, PodPhase, STORAGE, StorageClass,
-    StorageDriver, VolumeReplication,
+    ClaimPhase, Deployment, Node, PersistentVolume, PersistentVolumeClaim, Pod, PodPhase, STORAGE,
+    StorageClass, StorageDriver, VolumeReplication,
     well_known::{ABANDONED_VOLUME, FROM_BACKUP, MOVING_FROM, SELECTED_NODE},
 };
 use skep_client::{
@@ -12,6 +12,7 @@ use skep_client::{
     errors::{self, if_permitted},
     format, live,
 };
+use skep_volume_backup::inventory::is_home_volume;
 
 use super::{
     Target,
@@ -116,6 +117,7 @@ async fn moved(
         id.name
     );
     ensure!(volume.is_none_or(|volume| volume.external().is_none()), of_driver);
+    refuse_home(ctx, &claim).await?;
     let old = format!("{}/{}", claim.spec.class(), claim.spec.size());
     claim.metadata.annotations.remove(SELECTED_NODE);
     target.await_data(ctx, &mut claim).await?;
@@ -134,6 +136,31 @@ async fn moved(
     );
     claim.metadata.annotations.insert(MOVING_FROM.to_owned(), old);
     Ok(claim)
+}
+
+/// A stack's home is empty, and only ties its service to the node of its paths. Elsewhere, that would start without its data.
+async fn refuse_home(ctx: &Context, claim: &PersistentVolumeClaim) -> anyhow::Result<()> {
+    let namespace = &claim.metadata.namespace;
+    let deployments =
+        if_permitted(live::list_as::<Deployment>(ctx, namespace, "").await)?.unwrap_or_default();
+    let pods = if_permitted(live::list_as::<Pod>(ctx, namespace, "").await)?.unwrap_or_default();
+    let templates = deployments
+        .iter()
+        .map(|one| (&one.spec.template.metadata, &one.spec.template.spec));
+    for (metadata, spec) in templates.chain(pods.iter().map(|pod| (&pod.metadata, &pod.spec))) {
+        let is_home = spec.volumes.iter().any(|volume| {
+            let source = volume.persistent_volume_claim.as_ref();
+            source.is_some_and(|source| source.claim_name == claim.metadata.name)
+                && is_home_volume(metadata, spec, &volume.name)
+        });
+        let paths = Vec::from_iter(spec.data_paths().map(|own| own.path)).join(", ");
+        ensure!(
+            !is_home,
+            "claim {} is empty, and only keeps its service on the node with {paths}, which a move would leave behind: run `skep stack rm {namespace}`, copy the paths to the other node, delete this claim, and deploy there",
+            claim.metadata.name
+        );
+    }
+    Ok(())
 }
 
 /// # Errors

@@ -189,6 +189,7 @@ impl Server<'_> {
                 writer: self.handles.writer.clone(),
                 images: self.handles.images.clone(),
                 repositories: Default::default(),
+                watches: Default::default(),
                 streams: self.handles.streams.clone(),
                 server: Some(home.member().name),
             };

@@ -128,6 +128,7 @@ impl Leader {
                 writer: self.controllers.writer.clone(),
                 images: self.images.clone(),
                 repositories: Default::default(),
+                watches: Default::default(),
                 streams: self.streams.clone(),
                 server: self.membership.identity.as_ref().map(|_| String::new()),
             }),

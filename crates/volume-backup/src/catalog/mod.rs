@@ -2,13 +2,20 @@
 
 mod namespaces;
 mod retention;
+mod series;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use futures::{Stream, stream};
 use serde::Deserialize;
 
-pub use self::retention::DROPPED_KEPT_DAYS;
+pub use self::{
+    retention::DROPPED_KEPT_DAYS,
+    series::{SeriesWriter, series_age},
+};
 use crate::{Error, Label, Part, Repository, Saved, Source};
 
 /// The tag of all snapshots that skep makes; others are left alone.
@@ -44,6 +51,10 @@ pub struct Backup {
     pub is_damaged: bool,
     /// Counts the backups of its series, regardless of the clock. Those of earlier releases have none.
     pub number: Option<u32>,
+    /// The time that its series has seen pass up to this backup, regardless of the clock. Zero for those of earlier releases.
+    pub series_age: Duration,
+    /// The uid of its schedule; empty for those of earlier releases.
+    pub author: String,
     /// Snapshot ids by the path of their file, with the bases of earlier backups that it needs.
     files: BTreeMap<String, String>,
     /// With the name of the backup that has made the base, for those that it has as changes.
@@ -65,6 +76,10 @@ pub struct Outcome<'a> {
     pub failed: Option<&'a BTreeSet<String>>,
     /// See [`Backup::number`].
     pub number: u32,
+    /// See [`Backup::series_age`].
+    pub series_age: Duration,
+    /// See [`Backup::author`].
+    pub author: &'a str,
     /// True if the check has found the repository damaged.
     pub is_damaged: bool,
 }
@@ -115,6 +130,8 @@ impl Repository {
             errors,
             failed,
             number,
+            series_age,
+            author,
             is_damaged,
         }: Outcome<'_>,
     ) -> Result<(), Error> {
@@ -124,10 +141,12 @@ impl Repository {
             String::from_iter(lines.flat_map(|line| [line, "\n"])).into_bytes()
         )]);
         let number = format!("number={number}");
+        let age = format!("age={}", series_age.as_secs());
+        let author = format!("author={author}");
         let failed = failed.filter(|failed| !errors.is_empty() && failed.len() <= LACKING_MAX);
         let lacks = Vec::from_iter(failed.into_iter().flatten().map(|name| format!("{LACKS}{name}")));
         let tags = Vec::from_iter(
-            [OWN, state, &number]
+            [OWN, state, &number, &age, &author]
                 .into_iter()
                 .chain(failed.map(|_| SCOPED))
                 .chain(lacks.iter().map(String::as_str))
@@ -310,6 +329,10 @@ fn backups(snapshots: &[Snapshot]) -> Vec<Backup> {
             label: label.clone(),
             is_complete: marker.has_tag(COMPLETE) && is_whole,
             number: marker.value("number=").and_then(|number| number.parse().ok()),
+            series_age: Duration::from_secs(
+                marker.value("age=").and_then(|age| age.parse().ok()).unwrap_or(0),
+            ),
+            author: marker.value("author=").unwrap_or_default().to_owned(),
             is_damaged: marker.has_tag(DAMAGED),
             files: files
                 .clone()

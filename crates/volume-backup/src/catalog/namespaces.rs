@@ -75,6 +75,7 @@ impl Backup {
             contents: contents.map(|(source, has)| (source.clone(), *has)).collect(),
             lacking: None,
             borrowed: Vec::new(),
+            author: self.author.clone(),
             ..*self
         }
     }

@@ -1,15 +1,15 @@
 //! Which backups stay: those that restic's rules keep, and those whose data no later one has.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 
 use serde::Deserialize;
-use skep_api::{BackupRetention, Time};
+use skep_api::BackupRetention;
 
 use super::{Backup, COMPLETE, OWN, SCOPED, Snapshot, backups};
 use crate::{Error, Label, Repository, Source};
 
-/// The last good backup with some data that the next one lacks stays until it is this old.
-pub const DROPPED_KEPT_DAYS: i64 = 30;
+/// The last good backup with some data that the next one lacks stays until its series has seen this much time pass.
+pub const DROPPED_KEPT_DAYS: u64 = 30;
 
 /// Where data goes before each backup, nothing would ever expire. After so many such backups in a row, the rules apply again.
 const SHRINKING_MAX: usize = 7;
@@ -28,16 +28,27 @@ impl Repository {
     ///
     /// # Errors
     /// restic's.
-    pub async fn expire(&self, latest: &Label, retention: &BackupRetention, now: Time) -> Result<(), Error> {
+    pub async fn expire(&self, latest: &Label, retention: &BackupRetention) -> Result<(), Error> {
         let (by_rules, snapshots) = tokio::try_join!(
             self.kept_by_rules(latest, retention, &[COMPLETE]),
             self.snapshots()
         )?;
         let mut series = backups(&snapshots);
         series.retain(|backup| backup.label.is_of_same_series(latest));
+        let Some(own) = series.iter().find(|backup| backup.label == *latest) else {
+            return Ok(());
+        };
+        // A clone has made a backup at the same time. One of the two stops at its next one.
+        if series
+            .iter()
+            .any(|other| other.label != *latest && other.number >= own.number)
+        {
+            return Ok(());
+        }
+        let age = own.series_age;
         let last = retention.last.unsigned_abs() as usize;
         let complete = Vec::from_iter(series.iter().filter(|backup| backup.is_complete).cloned());
-        let mut kept = protected(&complete, last, now);
+        let mut kept = protected(&complete, last, age);
         kept.extend(by_rules);
         // These stay in addition: they never take the place of a complete one.
         if series
@@ -49,7 +60,7 @@ impl Repository {
                 .iter()
                 .filter(|backup| backup.is_useful() && by_rules.contains(&backup.label));
             kept.extend(useful.map(|backup| backup.label.clone()));
-            kept.extend(protected_for_namespaces(&series, last, now));
+            kept.extend(protected_for_namespaces(&series, last, age));
         }
         let expired = expired(&snapshots, latest, kept);
         let mut batches = expired.chunks(IDS_MAX).peekable();
@@ -93,21 +104,22 @@ impl Repository {
 }
 
 /// As [`protected`] for each namespace, among the backups of a series that are complete for it.
-pub(super) fn protected_for_namespaces(series: &[Backup], last: usize, now: Time) -> BTreeSet<Label> {
+pub(super) fn protected_for_namespaces(series: &[Backup], last: usize, age: Duration) -> BTreeSet<Label> {
     let namespaces = BTreeSet::from_iter(series.iter().flat_map(Backup::sources).map(Source::namespace));
     let of_namespace = |namespace: &str| {
         let complete = series.iter().filter(|backup| backup.is_complete_for(namespace));
         protected(
             &Vec::from_iter(complete.map(|backup| backup.narrowed(namespace))),
             last.max(1),
-            now,
+            age,
         )
     };
     namespaces.into_iter().flat_map(of_namespace).collect()
 }
 
 /// The complete backups of a series that stay regardless of restic's policy, which goes by a clock that may have been set back.
-pub(super) fn protected(complete: &[Backup], last: usize, now: Time) -> BTreeSet<Label> {
+/// `age` is that of the series.
+pub(super) fn protected(complete: &[Backup], last: usize, age: Duration) -> BTreeSet<Label> {
     let shrinks = |pair: &&[Backup]| {
         pair[0].beyond(&pair[1]).next().is_some() || pair[0].has_images() && !pair[1].has_images()
     };
@@ -117,11 +129,9 @@ pub(super) fn protected(complete: &[Backup], last: usize, now: Time) -> BTreeSet
     } else {
         last
     };
-    let since = Label::name_at(Time::from_millis(
-        now.as_millis() - DROPPED_KEPT_DAYS * 86_400_000,
-    ));
+    let since = age.saturating_sub(Duration::from_hours(DROPPED_KEPT_DAYS * 24));
     let dropped = complete.windows(2).filter(shrinks).map(|pair| &pair[0]);
-    let dropped = dropped.filter(|backup| backup.label.name >= since);
+    let dropped = dropped.filter(|backup| backup.series_age >= since);
     let kept = complete.iter().rev().take(count).chain(dropped);
     kept.map(|backup| backup.label.clone()).collect()
 }

@@ -160,15 +160,18 @@ fn a_backup_that_covers_less_displaces_nothing_and_the_last_one_with_the_data_st
     let all = made
         .iter()
         .flat_map(|(name, endings)| with_changes(name, name, endings, &[COMPLETE]));
-    let all = backups(&Vec::from_iter(all));
-    let kept = |count: usize, day: &str| {
-        let kept = protected(&all[..count], 1, format!("{day}T00:00:00Z").parse().unwrap());
+    let mut all = backups(&Vec::from_iter(all));
+    for (backup, day) in all.iter_mut().zip(1..) {
+        backup.series_age = Duration::from_hours(24 * day);
+    }
+    let kept = |count: usize, day: u64| {
+        let kept = protected(&all[..count], 1, Duration::from_hours(24 * day));
         Vec::from_iter(kept.into_iter().map(|label| label.name))
     };
-    assert_eq!(kept(2, "2026-01-02"), ["20260102"]);
-    assert_eq!(kept(3, "2026-01-03"), ["20260101", "20260102", "20260103"]);
-    assert_eq!(kept(4, "2026-01-04"), ["20260102", "20260104"]);
-    assert_eq!(kept(4, "2026-02-04"), ["20260104"]);
+    assert_eq!(kept(2, 2), ["20260102"]);
+    assert_eq!(kept(3, 3), ["20260101", "20260102", "20260103"]);
+    assert_eq!(kept(4, 32), ["20260102", "20260104"]);
+    assert_eq!(kept(4, 33), ["20260104"]);
 }
 
 /// A backup with a claim in each of these namespaces, and a marker with these tags.
@@ -207,7 +210,7 @@ fn each_namespace_keeps_the_last_backup_that_is_complete_for_it() {
             .name
     };
     assert_eq!([last("bank"), last("team")], ["2", "6"]);
-    let kept = protected_for_namespaces(&all, 1, "2026-01-01T00:00:00Z".parse().unwrap());
+    let kept = protected_for_namespaces(&all, 1, Duration::ZERO);
     assert_eq!(
         Vec::from_iter(kept.into_iter().map(|label| label.name)),
         ["2", "6"]
@@ -224,4 +227,112 @@ fn a_site_takes_a_failed_namespace_from_an_older_backup() {
         ["2.bank", "6.team"]
     );
     assert_eq!(site.borrowed(), [("bank".to_owned(), all[1].clone())]);
+}
+
+#[test]
+fn a_jump_of_the_clock_ages_a_series_by_a_day_at_most() {
+    let mut previous = backups(&backup("here", "20260101-030000.000", COMPLETE)).remove(0);
+    previous.series_age = Duration::from_hours(100);
+    let hours = |now: &str, watched| {
+        let now = format!("{now}:00:00Z").parse().unwrap();
+        series_age(Some(&previous), now, Duration::from_hours(watched)).as_secs() / 3600 - 100
+    };
+    assert_eq!(hours("2026-01-01T04", 1), 1);
+    assert_eq!(hours("2026-01-08T03", 168), 168);
+    assert_eq!(hours("2026-01-02T03", 0), 24, "the machine was off at night");
+    assert_eq!(hours("2027-01-01T03", 1), 24, "the clock is ahead");
+    assert_eq!(hours("2025-01-01T03", 5), 0, "the clock is behind");
+}
+
+/// The backup that stops the schedule `nightly` of a cluster, whose status knows the good backup `known`.
+fn stopped_by(made: &[(&str, &str, &str)], cluster: &str, known: &str) -> Option<String> {
+    let snapshots = made.iter().flat_map(|(host, name, author)| {
+        let mut all = backup(host, name, if name.ends_with('p') { PARTIAL } else { COMPLETE });
+        all[1].tags.push(format!("author={author}"));
+        all
+    });
+    let writer = SeriesWriter {
+        cluster,
+        schedule: "nightly",
+        uid: "own",
+        created: "1",
+        last_good: known,
+    };
+    let all = backups(&Vec::from_iter(snapshots));
+    writer.foreign(&all).map(|backup| backup.label.name.clone())
+}
+
+#[test]
+fn a_schedule_stops_at_a_good_backup_of_its_series_that_it_has_not_made() {
+    let [one, two] = [("a", "1", "own"), ("a", "2", "own")];
+    for (story, made, cluster, known, expected) in [
+        ("the first backup", &[][..], "a", "", None),
+        ("the latest writer", &[one, two], "a", "2", None),
+        ("an old image", &[one, two], "a", "1", Some("2")),
+        (
+            "an image from before the first backup",
+            &[one],
+            "a",
+            "",
+            Some("1"),
+        ),
+        ("a clone has removed the own one", &[two], "a", "1", Some("2")),
+        ("a person has removed the own one", &[one], "a", "2", None),
+        (
+            "a partial one counts for nothing",
+            &[one, ("a", "2p", "own")],
+            "a",
+            "1",
+            None,
+        ),
+        (
+            "the schedule was created again",
+            &[("a", "1", "former")],
+            "a",
+            "",
+            None,
+        ),
+        ("the same, after 1.0.0", &[("a", "0", "")], "a", "", None),
+        ("an old image of 1.0.0", &[("a", "2", "")], "a", "", Some("2")),
+        (
+            "another site in the repository",
+            &[one, ("b", "2", "other")],
+            "a",
+            "1",
+            None,
+        ),
+        (
+            "the first backup beside another site",
+            &[("b", "2", "other")],
+            "a",
+            "",
+            None,
+        ),
+        ("restored under a new id", &[one, two], "b", "1", Some("2")),
+        ("restored from its first backup", &[one], "b", "", Some("1")),
+        (
+            "restored from 1.0.0",
+            &[("a", "1", ""), ("a", "2", "")],
+            "b",
+            "1",
+            Some("2"),
+        ),
+        (
+            "a fork that has gone on",
+            &[one, ("b", "2", "own"), ("a", "3", "own")],
+            "b",
+            "2",
+            None,
+        ),
+    ] {
+        assert_eq!(stopped_by(made, cluster, known).as_deref(), expected, "{story}");
+    }
+}
+
+#[test]
+fn the_start_of_a_backup_is_read_from_its_name() {
+    let time = skep_api::Time::from_millis(1_798_599_600_123);
+    let read = |name: &str| backups(&backup("here", name, COMPLETE))[0].label.time();
+    assert_eq!(read(&Label::name_at(time)), Some(time));
+    assert_eq!(read("latest"), None);
 }

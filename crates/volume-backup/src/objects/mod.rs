@@ -347,6 +347,11 @@ impl<'a> Index<'a> {
         if restored.is_finished_job() {
             restored.document["spec"]["suspend"] = true.into();
         }
+        let status = &saved["status"];
+        if restored.kind() == "StatefulSet" && status["currentRevision"] != status["updateRevision"] {
+            restored.document["metadata"]["annotations"][BackupSchedule::CURRENT_REVISION] =
+                status["currentRevision"].clone();
+        }
         if let Some(addresses) = pool_addresses(saved) {
             restored.document["metadata"]["annotations"][BackupSchedule::ADDRESSES] = json!(addresses);
         }

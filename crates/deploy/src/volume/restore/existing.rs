@@ -15,7 +15,7 @@ use skep_client::{
     reads,
     stream::{PodStream, next},
 };
-use skep_proto::{VolumeContent, VolumeOperation, exec_input::Input, exec_output::Output};
+use skep_proto::{VolumeContent, VolumeOperation, VolumeUsage, exec_input::Input, exec_output::Output};
 use skep_volume_backup::{Source, objects::Restored};
 use tokio::time::Instant;
 
@@ -112,12 +112,32 @@ pub(super) fn lineage(volume: &PersistentVolume, saved: &PersistentVolume) -> Li
 
 /// Asks the node of a claim or path.
 pub(super) async fn data(restore: Restore<'_>, source: &Source, lineage: Lineage) -> TargetState {
-    match inspect(restore, source).await {
+    match inspect(restore, source).await.map(|found| found.content()) {
         Ok(VolumeContent::Missing) => TargetState::Gone,
         Ok(VolumeContent::Empty) => TargetState::Empty(lineage),
         Ok(VolumeContent::Files | VolumeContent::Special) => TargetState::Files(lineage),
         Err(error) => TargetState::Unreachable(one_line(&error)),
     }
+}
+
+/// True if the node has seen a pod begin with this path empty since the backup, as on a new machine of the same name.
+pub(super) async fn has_begun_afresh(restore: Restore<'_>, path: &Source) -> bool {
+    let began = inspect(restore, path).await.map_or(0, |found| found.began_millis);
+    restore
+        .backup
+        .label
+        .time()
+        .is_some_and(|saved| began > saved.as_millis())
+}
+
+/// The free space on the disk of a path or claim; `None` if its node cannot tell.
+pub(super) async fn free_bytes(restore: Restore<'_>, source: &Source) -> Option<u64> {
+    Some(
+        request(restore, source, VolumeOperation::Usage)
+            .await
+            .ok()?
+            .free_bytes,
+    )
 }
 
 /// The backup's content for a source. It is read only if the target is empty, as the difference matters only then.
@@ -169,19 +189,24 @@ pub(super) async fn saved(
 }
 
 /// Older servers and agents can only measure, which shows that the volume is there.
-async fn inspect(restore: Restore<'_>, source: &Source) -> anyhow::Result<VolumeContent> {
-    let request = async |operation| {
-        let mut stream = PodStream::open(restore.ctx, Input::Volume(source.start(operation))).await?;
-        match next(&mut stream.answers).await? {
-            Output::Usage(usage) => Ok(usage.content()),
-            _ => bail!("the agent sent no figures"),
-        }
-    };
+async fn inspect(restore: Restore<'_>, source: &Source) -> anyhow::Result<VolumeUsage> {
     if restore.format >= NODE_DATA_SINCE {
-        match request(VolumeOperation::Inspect).await {
+        match request(restore, source, VolumeOperation::Inspect).await {
             Err(error) if errors::is_unimplemented(&error) => {}
             answer => return answer,
         }
     }
-    request(VolumeOperation::Usage).await
+    request(restore, source, VolumeOperation::Usage).await
+}
+
+async fn request(
+    restore: Restore<'_>,
+    source: &Source,
+    operation: VolumeOperation,
+) -> anyhow::Result<VolumeUsage> {
+    let mut stream = PodStream::open(restore.ctx, Input::Volume(source.start(operation))).await?;
+    match next(&mut stream.answers).await? {
+        Output::Usage(usage) => Ok(usage),
+        _ => bail!("the agent sent no figures"),
+    }
 }

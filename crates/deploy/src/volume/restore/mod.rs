@@ -9,6 +9,7 @@ mod decision;
 mod deviations;
 mod existing;
 mod objects;
+mod passwords;
 mod placement;
 mod plan;
 mod site;
@@ -133,7 +134,7 @@ pub async fn run(
     if options.dry_run {
         return plan.print(restore).await;
     }
-    transfer::check_readable(restore, &plan.steps).await?;
+    transfer::check_replacements(restore, &plan.steps).await?;
     let mut counts = RestoreCounts::default();
     Box::pin(site::restore(restore, &saved, &mut counts)).await;
     let mut creator = Creator::new(restore);

@@ -16,7 +16,7 @@ use skep_volume_backup::{
     objects::{MANAGER, REVISIONS, Restored, Stage, remove},
 };
 
-use super::{Restore, RestoreCounts, deviations::warn_of_changes};
+use super::{Restore, RestoreCounts, deviations::warn_of_changes, passwords};
 use crate::untyped::text;
 
 /// Kinds with CEL. Expressions that were stored without a check of their types and cost come back as they were.
@@ -247,6 +247,9 @@ impl<'a> Creator<'a> {
             .is_ok()
         {
             return self.restore_managers(object, &id).await;
+        }
+        if is_in_scope && passwords::was_generated_again(object.saved, live) {
+            return passwords::restore(self.restore, object.saved, live).await;
         }
         if was_edited && !NOT_COMPARED.contains(&object.kind()) && content(live).ne(content(object.saved)) {
             self.differing.push(title(object));

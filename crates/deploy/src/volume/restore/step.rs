@@ -113,7 +113,9 @@ impl<'a> Step<'a> {
             }
             idle => match existing::data(restore, &target, Lineage::New).await {
                 TargetState::Files(_)
-                    if is_same_location && matches!(idle, None | Some(TargetState::Absent)) =>
+                    if is_same_location
+                        && matches!(idle, None | Some(TargetState::Absent))
+                        && !existing::has_begun_afresh(restore, &target).await =>
                 {
                     TargetState::Files(Lineage::Continued)
                 }

@@ -10,10 +10,10 @@ use anyhow::{Context as _, anyhow, bail, ensure};
 use futures::{TryStreamExt, stream};
 use serde_json::{Value, json};
 use skep_api::{
-    ClaimPhase, PersistentVolume, PersistentVolumeClaim, Pod, PodPhase, ReclaimPolicy, STORAGE,
+    ClaimPhase, PersistentVolume, PersistentVolumeClaim, Pod, PodPhase, ReclaimPolicy, STORAGE, VolumeLimit,
     well_known::{FROM_BACKUP, MOVING_FROM, SELECTED_NODE},
 };
-use skep_client::{ResourceId, errors, live};
+use skep_client::{ResourceId, errors, format, live};
 use skep_proto::{ArchiveForm, VolumeOperation, VolumeStart};
 use skep_volume_backup::Source;
 
@@ -38,8 +38,8 @@ const BINDING_TIMEOUT: Duration = Duration::from_secs(60);
 /// A node has three layouts for the file system of a loop file.
 const ATTEMPTS_MAX: usize = 3;
 
-/// Reads the data that is to replace other data, before any pod is stopped for it.
-pub(super) async fn check_readable(restore: Restore<'_>, steps: &[Step<'_>]) -> anyhow::Result<()> {
+/// Reads the data that is to replace other data, and sees that it has room, before any pod is stopped for it.
+pub(super) async fn check_replacements(restore: Restore<'_>, steps: &[Step<'_>]) -> anyhow::Result<()> {
     for step in steps
         .iter()
         .filter(|step| step.action == Action::Replace && !matches!(step.role, Role::Home(_)))
@@ -47,14 +47,35 @@ pub(super) async fn check_readable(restore: Restore<'_>, steps: &[Step<'_>]) -> 
         restore
             .ctx
             .note(format_args!("checking the backup of {}", step.source));
+        let mut needed = 0;
         for part in restore.backup.parts(&step.source) {
-            let read = restore.read(&part)?.try_for_each(|_| ready(Ok(()))).await;
-            read.with_context(|| {
+            let read = restore
+                .read(&part)?
+                .try_fold(0, |bytes, chunk| ready(Ok(bytes + chunk.len() as u64)))
+                .await;
+            let bytes = read.with_context(|| {
                 format!(
                     "nothing was restored, as the backup of {} cannot be read",
                     step.source
                 )
             })?;
+            // The changes may replace all files of their base.
+            needed = bytes.max(needed);
+        }
+        // The free space of a volume with an enforced size says nothing about that of its disk.
+        let is_on_same_disk = step.volume().is_none_or(|volume| {
+            volume.status.limit == VolumeLimit::None
+                && restore.options.class.is_none()
+                && volume.manager() == Some(&step.node)
+        });
+        if is_on_same_disk && let Some(free) = existing::free_bytes(restore, &step.target).await {
+            ensure!(
+                needed <= free,
+                "nothing was restored: the backup of {} needs {} beside the present data, which is kept, and that disk has {} free: free some space, or restore it elsewhere with --to",
+                step.source,
+                format::size(needed),
+                format::size(free)
+            );
         }
     }
     Ok(())

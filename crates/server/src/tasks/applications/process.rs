@@ -87,7 +87,10 @@ pub(super) async fn run_as(
     };
     let output = child::run(&mut command, options).await;
     let output = output.map_err(|error| match error {
-        child::Error::TimedOut => format!("it has not ended within {}", skep_api::duration::human(limit)),
+        child::Error::TimedOut => format!(
+            "the request to its source has not ended within {}",
+            skep_api::duration::human(limit)
+        ),
         error => format!("cannot start its process: {error}"),
     })?;
     let errors = one_line(&output.stderr);

@@ -7,8 +7,10 @@ mod plan;
 pub(crate) mod probe;
 mod repository;
 mod run;
+mod succession;
 mod templates;
 mod transfer;
+mod watches;
 mod writer;
 
 use std::{
@@ -22,6 +24,7 @@ use skep_state::{Change, State, StateEvent};
 use skep_sys::Locked;
 
 use self::run::Run;
+pub(crate) use self::watches::Watches;
 use super::{
     queue::{KeyedQueue, Requeue, WakeFilter},
     runner::{Runner, Task},
@@ -41,6 +44,7 @@ pub(crate) struct Backups {
     pub writer: Arc<Writer>,
     /// The repositories with a backup under way, whose check needs them alone.
     pub repositories: Mutex<BTreeMap<String, Weak<()>>>,
+    pub watches: Watches,
     /// Empty on the leader; `None` in a cluster of one machine, which takes all schedules.
     pub server: Option<String>,
 }

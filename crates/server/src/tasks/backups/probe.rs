@@ -35,6 +35,8 @@ async fn back_up(replica: &Arc<Replica>, scratch: &Path) -> Result<(), Box<dyn E
         errors: &[],
         failed: None,
         number: 1,
+        series_age: std::time::Duration::ZERO,
+        author: "",
         is_damaged: false,
     };
     repository.commit(&label, outcome).await?;

@@ -4,13 +4,13 @@ use std::{collections::BTreeSet, convert::Infallible, sync::Arc, time::Duration}
 
 use skep_api::{BackupAttempt, BackupSchedule, Resource, Time};
 use skep_state::State;
-use skep_volume_backup::{Backup, Label, Outcome, Repository, Source};
+use skep_volume_backup::{Backup, Label, Outcome, Repository, Source, series_age};
 
 use super::{
-    Backups,
+    Backups, Watches,
     data::{Saver, Tally},
     plan::{LastGood, Plan},
-    repository, set_progress, templates, write_status,
+    repository, set_progress, succession, templates, write_status,
     writer::Writer,
 };
 use crate::{blocking::long, clock::now, images::Images, replica::Replica, streams::Streams};
@@ -29,6 +29,7 @@ pub(super) struct Run<'a> {
     streams: &'a Arc<Streams>,
     images: &'a Arc<Images>,
     admission: &'a Arc<crate::write::Writer>,
+    watches: &'a Watches,
     schedule: &'a BackupSchedule,
     label: Label,
     report: Report,
@@ -43,6 +44,13 @@ pub(super) struct Report {
     /// True if the backup has everything, even if old ones could not be removed.
     pub is_good: bool,
     pub is_damaged: bool,
+}
+
+/// The result of a repository's check.
+#[derive(Clone, Copy)]
+struct Checked {
+    has_passed: bool,
+    is_damaged: bool,
 }
 
 impl<'a> Run<'a> {
@@ -60,6 +68,7 @@ impl<'a> Run<'a> {
             streams,
             images,
             admission: &task.writer,
+            watches: &task.watches,
             schedule,
             label: Label {
                 name: Label::name_at(time),
@@ -104,6 +113,7 @@ impl<'a> Run<'a> {
         self.progress("opening the repository").await;
         let backups = repository::open(repository, self.schedule, unused_keys).await?;
         self.report.is_damaged = backups.iter().any(|backup| backup.is_damaged);
+        let followed = succession::check(self.schedule, &self.label, &backups, None)?;
         let series = Vec::from_iter(
             backups
                 .iter()
@@ -117,15 +127,21 @@ impl<'a> Run<'a> {
             .max()
             .unwrap_or(0)
             .saturating_add(1);
-        let has_passed = self
-            .check_and_commit(repository, &backups, number)
+        let checked = self
+            .check(repository, &backups, number)
             .await
             .map_err(|error| error.to_string())?;
+        // A clone's schedule is due at the same time.
+        let meanwhile = repository.open().await.map_err(|error| error.to_string())?;
+        succession::check(self.schedule, &self.label, &meanwhile, followed)?;
+        let watched = self.watches.lap(&self.label.schedule);
+        let age = series_age(series.last().copied(), self.report.attempt.time, watched);
+        self.commit(repository, number, age, checked).await?;
         // Nothing is removed from a repository whose check has failed.
-        if has_passed && self.may_expire(&series) {
+        if checked.has_passed && self.may_expire(&series) {
             self.progress("removing old backups").await;
             let expired = repository
-                .expire(&self.label, &self.schedule.spec.retention(), now())
+                .expire(&self.label, &self.schedule.spec.retention())
                 .await;
             self.errors.extend(
                 expired
@@ -237,13 +253,12 @@ impl<'a> Run<'a> {
         Ok(())
     }
 
-    /// True if the check has passed.
-    async fn check_and_commit(
+    async fn check(
         &mut self,
         repository: &Repository,
         earlier: &[Backup],
         number: u32,
-    ) -> Result<bool, skep_volume_backup::Error> {
+    ) -> Result<Checked, skep_volume_backup::Error> {
         self.progress("checking the repository").await;
         if !self.errors.is_empty() {
             // A restic that was killed has left its lock.
@@ -257,20 +272,53 @@ impl<'a> Run<'a> {
             .as_ref()
             .is_err_and(skep_volume_backup::Error::may_be_damage);
         self.report.is_damaged = is_damaged || self.report.is_damaged && checked.is_err();
-        repository
-            .commit(
-                &self.label,
-                Outcome {
-                    errors: &self.errors,
-                    failed: self.failed.as_ref().filter(|_| checked.is_ok()),
-                    number,
-                    is_damaged,
-                },
+        Ok(Checked {
+            has_passed: checked.is_ok(),
+            is_damaged,
+        })
+    }
+
+    /// The status is written before and after, so that the schedule knows its own backup whenever it is interrupted.
+    async fn commit(
+        &mut self,
+        repository: &Repository,
+        number: u32,
+        series_age: Duration,
+        checked: Checked,
+    ) -> Result<(), String> {
+        let replica = &self.streams.replica;
+        let step = succession::committing(&self.label.name);
+        let announced = write_status(replica, self.schedule, |status| set_progress(status, &step)).await;
+        announced.map_err(|error| {
+            format!(
+                "the cluster cannot record the backup: {}",
+                tonic::Status::from(error).message()
             )
-            .await?;
+        })?;
+        let outcome = Outcome {
+            errors: &self.errors,
+            failed: self.failed.as_ref().filter(|_| checked.has_passed),
+            number,
+            series_age,
+            author: &self.schedule.metadata.uid,
+            is_damaged: checked.is_damaged,
+        };
+        repository
+            .commit(&self.label, outcome)
+            .await
+            .map_err(|error| error.to_string())?;
         self.report.attempt.backup.clone_from(&self.label.name);
         self.report.is_good = self.errors.is_empty();
-        Ok(checked.is_ok())
+        if self.report.is_good {
+            let attempt = self.report.attempt.clone();
+            drop(
+                write_status(replica, self.schedule, |status| {
+                    status.last_success = Some(attempt)
+                })
+                .await,
+            );
+        }
+        Ok(())
     }
 
     /// False if `keep.last` alone keeps all backups, and no failed attempt has left files.

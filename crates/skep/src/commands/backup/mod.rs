@@ -11,7 +11,7 @@ use std::{
 use anyhow::{Context as _, bail, ensure};
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
-use skep_api::{BackupAttempt, BackupSchedule, Kind, Secret, Time};
+use skep_api::{BackupAttempt, BackupSchedule, Kind, Secret};
 use skep_cli::output::{self, ListOutput};
 use skep_client::{Context, ResourceId, format::Table, live, writes::request_id};
 use skep_deploy::volume::restore::download;
@@ -44,6 +44,9 @@ enum Action {
     Now {
         /// Name of the BackupSchedule
         schedule: String,
+        /// Go on after a backup that another copy of this cluster has made; that copy's schedule then stops
+        #[arg(long)]
+        take_over: bool,
     },
     /// End the backup that is under way
     Cancel {
@@ -85,7 +88,7 @@ struct Source {
 pub(crate) async fn run(args: BackupArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
     match args.action {
         Action::Ls(args) => list(&args.source.open(ctx).await?.1, args.output)?,
-        Action::Now { schedule } => now(ctx, &schedule).await?,
+        Action::Now { schedule, take_over } => now(ctx, &schedule, take_over).await?,
         Action::Cancel { schedule } => cancel(ctx, &schedule).await?,
         Action::Restore(args) => return restore::run(&args, ctx).await,
     }
@@ -197,14 +200,8 @@ fn entry(backup: &Backup, is_damaged: bool) -> Value {
         "claims": backup.sources().count(),
         "state": state(backup, is_damaged),
         "incompleteFor": backup.lacking(),
-        "createdAt": start_time(&backup.label.name),
+        "createdAt": backup.label.time(),
     })
-}
-
-/// A backup is named after the time at which it began.
-fn start_time(name: &str) -> Option<Time> {
-    let timestamp = jiff::Timestamp::strptime("%Y%m%d-%H%M%S%.f %z", format!("{name} +0000"));
-    timestamp.ok().map(Time::from)
 }
 
 async fn cancel(ctx: &Context, name: &str) -> anyhow::Result<()> {
@@ -232,17 +229,15 @@ async fn cancel(ctx: &Context, name: &str) -> anyhow::Result<()> {
     }
 }
 
-async fn now(ctx: &Context, name: &str) -> anyhow::Result<()> {
+async fn now(ctx: &Context, name: &str, takes_over: bool) -> anyhow::Result<()> {
     let id = schedule_id(name);
     let mut shown = String::new();
     let mut request = request_id();
-    live::merge(
-        ctx,
-        &id,
-        "",
-        json!({"metadata": {"annotations": {BackupSchedule::REQUEST: request}}}),
-    )
-    .await?;
+    let mut annotations = json!({BackupSchedule::REQUEST: request});
+    if takes_over {
+        annotations[BackupSchedule::FOLLOWS] = json!(request);
+    }
+    live::merge(ctx, &id, "", json!({"metadata": {"annotations": annotations}})).await?;
     let attempt = live::follow(ctx, &id, async |document| {
         let schedule: BackupSchedule =
             live::typed(document.cloned().context("the schedule was deleted meanwhile")?)?;
@@ -298,18 +293,4 @@ fn report(ctx: &Context, attempt: &BackupAttempt) -> anyhow::Result<()> {
 
 fn schedule_id(name: &str) -> ResourceId {
     ResourceId::new(Kind::BackupSchedule, "", name)
-}
-
-#[cfg(test)]
-mod tests {
-    use skep_volume_backup::Label;
-
-    use super::*;
-
-    #[test]
-    fn the_start_of_a_backup_is_read_from_its_name() {
-        let time = Time::from_millis(1_798_599_600_123);
-        assert_eq!(start_time(&Label::name_at(time)), Some(time));
-        assert_eq!(start_time("latest"), None);
-    }
 }

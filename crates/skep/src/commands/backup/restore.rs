@@ -7,13 +7,15 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use clap::Args;
-use skep_api::ObjectKey;
+use serde_json::json;
+use skep_api::{BackupSchedule, ObjectKey};
 use skep_cli::{DryRunArgs, output};
-use skep_client::Context;
+use skep_client::{Context, live, reads, writes::request_id};
 use skep_deploy::volume::restore::{self, Options, RestoreCounts, Selection};
 use skep_proto::ExistingFiles;
+use skep_volume_backup::Label;
 
-use super::{Source, state_of};
+use super::{Source, schedule_id, state_of};
 
 #[derive(Args, Debug)]
 #[command(mut_arg("dry_run", |arg| arg.help("Print what would be done, and change nothing")))]
@@ -78,6 +80,14 @@ pub(super) async fn run(args: &RestoreArgs, ctx: &Context) -> anyhow::Result<Exi
         failed,
     } = Box::pin(restore::run(ctx, &repository, &backup, &options)).await?;
     let is_complete = failed == 0 && !lacks_keys;
+    if is_complete && args.all_namespaces && !args.dry_run.is_on() {
+        let resumed = resume_schedule(ctx, &backup.label).await;
+        drop(resumed.inspect_err(|error| {
+            ctx.warn(format_args!(
+                "its schedule may still wait for this restore: {error:#}"
+            ))
+        }));
+    }
     output::write(&format!(
         "backup {}: {created} objects created, {present} were there already; {claims} claims filled{}{}{}
 ",
@@ -99,6 +109,30 @@ pub(super) async fn run(args: &RestoreArgs, ctx: &Context) -> anyhow::Result<Exi
     } else {
         ExitCode::FAILURE
     })
+}
+
+/// Lets the schedule go on after the restored backup. One that has been waiting for that does so at once.
+async fn resume_schedule(ctx: &Context, label: &Label) -> anyhow::Result<()> {
+    let id = schedule_id(&label.schedule);
+    let Some(schedule) = reads::find(ctx, &id)
+        .await?
+        .map(live::typed::<BackupSchedule>)
+        .transpose()?
+    else {
+        return Ok(());
+    };
+    let BackupSchedule { spec, status, .. } = schedule;
+    if status.last_success.is_some_and(|last| last.backup == label.name) {
+        return Ok(());
+    }
+    let mut annotations = json!({BackupSchedule::FOLLOWS: label.name});
+    let has_waited = status.last_attempt.is_some_and(|last| last.backup.is_empty());
+    if has_waited || (!spec.suspend && !status.progress.is_empty()) {
+        annotations[BackupSchedule::REQUEST] = json!(request_id());
+    }
+    live::merge(ctx, &id, "", json!({"metadata": {"annotations": annotations}}))
+        .await
+        .map(drop)
 }
 
 impl RestoreArgs {
