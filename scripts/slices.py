@@ -74,13 +74,16 @@ def proofs() -> list[Slice]:
 
 
 def matrix() -> list[Slice]:
-    groups = {"skep": "Skep,Netd,Proxy", "engine": "Dockerd,Containerd,Shim", "disks": "DataDisk,ClassDisk", "link": "Link"}
+    """Outside services are the same for each site, so one machine meets them."""
+    parts = {"skep": "Skep,Netd,Proxy", "engine": "Dockerd,Containerd,Shim", "link": "Link,Clock", "own-disks": "DataDisk,EngineDisk"}
+    parts |= {"data-disks": "ClassDisk,PathDisk"}
+    once = {"repository": "RepositoryDisk", "network": "NameServer,Dhcp,Webhook", "sources": "Registry,Git,Vault", "acme": "Acme"}
+    sites = {"2": (2, 2), "1": (1, 1), "3": (3, 3), "2-server": (2, 1), "3-leader": (3, 1)}
     args = "--test operations --run-ignored only --no-capture site::matrix"
     return [
-        tests(f"matrix-{machines}-{group}", args, 12, f"SKEP_MACHINES={machines} SKEP_CELLS={cells}")
-        for machines in (2, 1, 3)
-        for group, cells in groups.items()
-        if (machines, group) != (1, "link")
+        tests(f"matrix-{site}-{group}", args, 14, f"SKEP_MACHINES={machines} SKEP_VICTIM={victim} SKEP_CELLS={cells}")
+        for site, (machines, victim) in sites.items()
+        for group, cells in (parts | {"link": "Clock"} | once if machines == 1 else parts).items()
     ]
 
 

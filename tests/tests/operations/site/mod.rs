@@ -4,6 +4,7 @@ mod apps;
 mod devices;
 mod endurance;
 mod engine;
+mod identity;
 mod life;
 mod lists;
 mod manual;

@@ -109,7 +109,7 @@ fn churn(site: &Site, round: u32) {
 fn false_alarm(site: &Site, round: u32) -> Option<String> {
     let machine = MACHINES[round as usize % MACHINES.len()];
     let status = site.query(machine, "skep status --check");
-    let findings = status.stdout.split("\n\n").next().unwrap_or_default();
+    let findings = status.stdout.split("\nNodes").next().unwrap_or_default();
     let alarm = format!(
         "after round {round}, m{machine} says: {findings}{}",
         status.stderr

@@ -35,6 +35,10 @@ pub(crate) enum Way {
     Full,
     NoInodes,
     ReadOnly,
+    /// Is not mounted.
+    Late,
+    /// Another disk is mounted in its place.
+    Swapped,
     /// Sends, and receives nothing.
     Deaf,
     Flapping,
@@ -57,7 +61,7 @@ impl Cell {
     pub(crate) fn all() -> impl Iterator<Item = Self> {
         use Way::*;
         let ways = [
-            Dead, Hung, Slow, Full, NoInodes, ReadOnly, Deaf, Flapping, Narrow, Ahead, Behind,
+            Dead, Hung, Slow, Full, NoInodes, ReadOnly, Late, Swapped, Deaf, Flapping, Narrow, Ahead, Behind,
         ];
         let cells = Part::all().flat_map(move |part| ways.map(|way| Self(part, way)));
         cells.filter(|cell| cell.fault().is_some())
@@ -91,7 +95,10 @@ impl Cell {
     /// Codes or words, of which a finding has to have one in order to name the part.
     pub(super) fn marks(self) -> &'static [&'static str] {
         match self {
-            Self(Part::Skep, _) => &["NodeSilent", "ServerUnreachable"],
+            Self(Part::Skep, _) | Self(Part::DataDisk, Way::Late | Way::Swapped) => {
+                &["NodeSilent", "ServerUnreachable"]
+            }
+            Self(Part::ClassDisk | Part::PathDisk, Way::Late | Way::Swapped) => &["DataMisplaced"],
             Self(Part::Netd, _) => &["DnsFailing"],
             Self(Part::Proxy, _) => &["ProxyFailing"],
             Self(Part::Dockerd | Part::Containerd, _) => &["EngineFailing"],
@@ -105,6 +112,14 @@ impl Cell {
             Self(Part::Clock, _) => &["ClockSkew", "ClockUnset", "check the clocks"],
             Self(Part::Outside(service), _) => service.marks(),
         }
+    }
+
+    /// True if the victim's skep does not run meanwhile.
+    pub(super) fn ends_skep(self) -> bool {
+        matches!(
+            self,
+            Self(Part::Skep, _) | Self(Part::DataDisk, Way::Late | Way::Swapped)
+        )
     }
 
     /// True if skep or the engine has to end the fault without anybody's help.
@@ -144,7 +159,26 @@ fn link_fault(way: Way) -> Option<Fault> {
 
 fn disk_fault(part: Part, way: Way, disk: &str) -> Option<Fault> {
     let remove = format!("rm -r {disk}/filler");
+    // skep ends, and is started again as by systemd.
+    let restart = match part {
+        Part::DataDisk => format!(
+            "timeout 10 sh -c \"while pgrep -f '^[^ ]*skep up'; do sleep 0.1; done\"; {}",
+            Part::Skep.restart()
+        ),
+        _ => String::new(),
+    };
     Some(match way {
+        Way::Late | Way::Swapped if part == Part::EngineDisk => return None,
+        Way::Late => Fault::new(
+            format!(
+                "mkdir -p away; mount --rbind {disk} away; mount --make-rprivate away; umount -l {disk}; {restart}"
+            ),
+            format!("mount --rbind away {disk}; mount --make-rshared {disk}; umount -l away"),
+        ),
+        Way::Swapped => Fault::new(
+            format!("mount -t tmpfs none {disk}; {restart}"),
+            format!("umount {disk}"),
+        ),
         Way::Hung => Fault::new(format!("fsfreeze -f {disk}"), format!("fsfreeze -u {disk}")),
         Way::Full => Fault::new(format!("cat /dev/zero >{disk}/filler || true"), remove),
         Way::NoInodes => Fault::new(

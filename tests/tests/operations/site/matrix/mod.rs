@@ -23,6 +23,9 @@ const NOTICED_WITHIN: Duration = Duration::from_secs(80);
 
 const HEALED_WITHIN: Duration = Duration::from_secs(180);
 
+/// An order that has failed is repeated after five minutes, for the sake of the CA's rate limits.
+const ACME_HEALED_WITHIN: Duration = Duration::from_mins(6);
+
 /// Names the cells in which nobody is told in time.
 const MANUAL: &str = include_str!("../../../../../docs/operate/monitoring.md");
 
@@ -72,7 +75,7 @@ fn excused() -> impl Iterator<Item = &'static str> {
 
 fn play(layout: Layout, cells: &[Cell]) {
     let shop = Shop::open(layout, cells);
-    assert_eq!(heal(&shop), Ok(()), "before any fault");
+    assert_eq!(heal(&shop, HEALED_WITHIN), Ok(()), "before any fault");
     let mut wrong = Vec::new();
     for cell in cells {
         shop.reset_leader();
@@ -80,7 +83,15 @@ fn play(layout: Layout, cells: &[Cell]) {
             let _fault = Ongoing::begin(&shop, *cell);
             judge(&shop, *cell)
         };
-        let healed = heal(&shop);
+        let is_acme = cell.0 == Part::Outside(outside::Service::Acme);
+        let healed = heal(
+            &shop,
+            if is_acme {
+                ACME_HEALED_WITHIN
+            } else {
+                HEALED_WITHIN
+            },
+        );
         eprintln!(
             "CELL {cell} on m{} of {}: {judged:?}, healed: {healed:?}",
             layout.victim, layout.machines
@@ -178,9 +189,9 @@ fn await_notice(shop: &Shop, cell: Cell) -> Result<String, String> {
     ))
 }
 
-fn heal(shop: &Shop) -> Result<(), String> {
+fn heal(shop: &Shop, limit: Duration) -> Result<(), String> {
     let mut complaint = None;
-    let is_served = within(HEALED_WITHIN, || {
+    let is_served = within(limit, || {
         complaint = shop.complaint();
         complaint.is_none()
     });

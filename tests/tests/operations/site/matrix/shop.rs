@@ -34,7 +34,7 @@ pub(super) struct Shop {
 impl Layout {
     /// True if the fault keeps the only server from telling anybody. Only a heartbeat that stays away can do that.
     pub(super) fn is_muted_by(self, cell: Cell) -> bool {
-        self.victim == 1 && self.machines < 3 && matches!(cell.0, Part::Skep | Part::Link)
+        self.victim == 1 && self.machines < 3 && (cell.ends_skep() || cell.0 == Part::Link)
     }
 
     /// Where the client types.
@@ -129,6 +129,14 @@ impl Shop {
         );
     }
 
+    /// Runs the client's commands, by the clock of its machine.
+    fn types(&self, commands: &str) -> Outcome {
+        self.site.query(
+            self.layout.workstation(),
+            &format!("export _ $(cat variables)\n{commands}"),
+        )
+    }
+
     /// True if several requests in a row get their page.
     pub(super) fn serves(&self) -> bool {
         self.site
@@ -147,7 +155,7 @@ impl Shop {
         };
         let gets = |url: &str| repeat(format!("curl -sfm 5 -o /dev/null {url}"));
         let says_ok = |url: &str| repeat(format!("curl -sfm 5 {url} | grep ok"));
-        let runs = |commands: &str| self.site.query(self.layout.workstation(), commands).code == 0;
+        let runs = |commands: &str| self.types(commands).code == 0;
         let deploy =
             "timeout 10 skep rollout restart deployment/db; timeout 30 skep rollout status deployment/db";
         let actions: [(&str, &dyn Fn() -> bool); 7] = [
@@ -178,7 +186,11 @@ impl Shop {
         };
         if !self.has_codes {
             let checked = status("--check");
-            let findings = checked.stdout.split("\n\n").next().filter(|_| checked.code == 2);
+            let findings = checked
+                .stdout
+                .split("\nNodes")
+                .next()
+                .filter(|_| checked.code == 2);
             return [0, 2]
                 .contains(&checked.code)
                 .then(|| findings.into_iter().map(str::to_owned).collect());

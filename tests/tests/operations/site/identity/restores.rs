@@ -1,0 +1,145 @@
+//! Restores that find the old names, and other content.
+
+use skep_tests::{assert_contains, assert_fails};
+
+use super::{
+    super::{founded, schedule},
+    CLAIM, await_row, install, write,
+};
+
+const PASSWORD: &str = "skep apply -n shop -f - <<END
+{apiVersion: generators.external-secrets.io/v1alpha1, kind: Password, metadata: {name: db}, spec: {length: 20}}
+---
+{apiVersion: external-secrets.io/v1, kind: ExternalSecret, metadata: {name: db},
+  spec: {refreshPolicy: CreatedOnce, dataFrom: [{sourceRef: {generatorRef: {kind: Password, name: db}}}]}}
+END";
+
+fn stateful_set(version: u32) -> String {
+    format!(
+        "skep apply -n shop -f - <<END
+{{apiVersion: apps/v1, kind: StatefulSet, metadata: {{name: set}}, spec: {{replicas: 2, updateStrategy: {{rollingUpdate: {{partition: 1}}}},
+  selector: {{matchLabels: {{app: set}}}}, template: {{metadata: {{labels: {{app: set}}}},
+    spec: {{terminationGracePeriodSeconds: 1, containers: [{{name: set, image: '$IMAGE', env: [{{name: VERSION, value: '{version}'}}]}}]}}}}}}}}
+END"
+    )
+}
+
+#[test]
+fn a_database_gets_its_password_and_a_partition_its_version() {
+    let site = founded();
+    let password = |name: &str| {
+        site.until(
+            1,
+            &format!("skep get {name} -n shop -o 'jsonpath={{.data.password}}' | grep ."),
+        )
+    };
+    let version = |pod: &str| site.until(1, &format!("skep exec -n shop {pod} -- sh -c 'echo $VERSION'"));
+    site.ok(
+        1,
+        &format!("{}{PASSWORD}\n{}", install("shop", CLAIM), stateful_set(1)),
+    );
+    version("set-1");
+    site.ok(1, &stateful_set(2));
+    site.until(1, "skep exec -n shop set-1 -- sh -c '[ $VERSION = 2 ]'");
+    write(&site, "shop", "orders");
+    let first = password("secret/db");
+    site.ok(
+        1,
+        &format!(
+            "{}skep backup now nightly; skep delete namespace shop",
+            schedule("")
+        ),
+    );
+
+    site.ok(1, &format!("{}{PASSWORD}", install("shop", CLAIM)));
+    let second = password("secret/db");
+    assert_ne!(first, second);
+    let kept = site.run(1, "skep backup restore nightly -n shop --keep-existing");
+    assert_contains(
+        &kept.stderr,
+        "Secret shop/db has other generated values than the backup",
+    );
+    assert_eq!([version("set-0"), version("set-1")], ["1\n", "2\n"]);
+
+    site.ok(1, "skep backup restore nightly -n shop --replace");
+    await_row(&site, "shop", "orders");
+    assert_eq!(password("secret/db"), first);
+    assert_eq!(
+        password("$(skep get secrets -n shop -o name | grep before-restore)"),
+        second
+    );
+}
+
+#[test]
+fn a_path_without_room_stays_in_service_and_its_home_is_not_moved() {
+    let site = founded();
+    site.ok(
+        1,
+        "mkdir ssd shop; mount -t tmpfs -o size=50m none ssd; cd shop
+echo \"services: {db: {image: '$IMAGE', restart: always, volumes: ['/srv/ssd/db:/data']}}\" >compose.yaml
+skep stack up --wait; head -c 30M /dev/urandom >../ssd/db/big",
+    );
+    site.ok(1, &format!("{}skep backup now nightly", schedule("")));
+    let pods = || site.ok(1, "skep get pods -n shop -o name");
+    let before = pods();
+    assert_fails(
+        &site.run(1, "skep backup restore nightly -n shop --replace"),
+        "needs 30.0 MiB beside the present data",
+    );
+    assert_fails(
+        &site.run(1, "skep volume move db-home -n shop --class other"),
+        "on the node with /srv/ssd/db",
+    );
+    assert_eq!(pods(), before);
+}
+
+#[test]
+fn a_new_machine_of_the_same_name_makes_no_backup_before_all_schedules_data_is_back() {
+    let mut site = founded();
+    site.ok(
+        1,
+        &(install("plant", "hostPath: {path: /srv/plant}") + &install("shop", CLAIM)),
+    );
+    write(&site, "plant", "readings");
+    write(&site, "shop", "orders");
+    let hourly = schedule("namespaces: [shop]").replace("nightly", "hourly");
+    site.ok(
+        1,
+        &format!(
+            "{}{hourly}skep backup now nightly; skep backup now hourly",
+            schedule("hostPaths: [/srv/plant]")
+        ),
+    );
+    site.destroy(1);
+
+    site.boot(1);
+    let advice = site.ok(
+        1,
+        "skep snapshot restore --repository /mnt/backup | grep -o 'skep backup restore .*'",
+    );
+    let [hourly, nightly] = Vec::from_iter(advice.lines())[..] else {
+        panic!("{advice}")
+    };
+    assert_contains(hourly, "restore hourly -A");
+    assert!(site.up(1, "skep up"));
+    await_row(&site, "plant", "new");
+    assert_fails(
+        &site.run(1, "skep backup now hourly"),
+        "If its data is not back yet",
+    );
+
+    site.run(1, hourly);
+    await_row(&site, "shop", "orders");
+    assert_fails(
+        &site.run(1, nightly),
+        "/srv/plant has other files than the backup",
+    );
+    site.ok(
+        1,
+        "skep scale -n plant deployment/db --replicas 0; skep wait -n plant --for=delete pod -l app=db",
+    );
+    site.ok(
+        1,
+        "skep backup restore nightly -n plant --path /srv/plant --replace; grep readings plant/rows",
+    );
+}
