@@ -57,7 +57,7 @@ pub async fn watch_disks(storage: Arc<Storage>) {
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
-        places.round(&storage);
+        places.round(&storage, data_paths(&storage));
         disks.round(&storage).await;
     }
 }
@@ -137,7 +137,7 @@ fn used_paths(storage: &Storage) -> Vec<(PathBuf, Need)> {
 }
 
 /// The paths with the data of volumes and of pods.
-pub(super) fn data_paths(storage: &Storage) -> Vec<(PathBuf, Need)> {
+fn data_paths(storage: &Storage) -> Vec<(PathBuf, Need)> {
     let mut pods = storage.roster.all();
     pods.retain(|pod| !pod.is_terminal());
     let assigned = storage.objects.volumes().into_iter();

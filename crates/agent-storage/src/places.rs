@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 use skep_observe_evidence::{Ledger, Part, Witness, disk::Need, place::Places};
 use tokio::task::{JoinHandle, spawn_blocking};
 
-use super::{Storage, disks::data_paths};
+use super::Storage;
 
 /// The faults, by their paths.
 type Faults = BTreeMap<PathBuf, Witness>;
@@ -16,7 +16,7 @@ pub(super) struct PlaceWatch(Option<JoinHandle<Faults>>);
 
 impl PlaceWatch {
     /// Begins a check, unless the last one still runs.
-    pub(super) fn round(&mut self, storage: &Storage) {
+    pub(super) fn round(&mut self, storage: &Storage, used: Vec<(PathBuf, Need)>) {
         let faults = match &mut self.0 {
             Some(check) if !check.is_finished() => return,
             Some(check) => futures::FutureExt::now_or_never(check)
@@ -24,9 +24,7 @@ impl PlaceWatch {
                 .unwrap_or_default(),
             None => Faults::new(),
         };
-        let written = data_paths(storage)
-            .into_iter()
-            .filter(|(_, need)| *need != Need::Read);
+        let written = used.into_iter().filter(|(_, need)| *need != Need::Read);
         let mut paths = Vec::from_iter(written.map(|(path, _)| path));
         paths.sort();
         paths.dedup();

@@ -93,7 +93,7 @@ fn workload_code(workload: &Object, unready: Option<&Pod>, now: Time) -> Code {
         .max(workload.meta().creation_timestamp);
     let is_young = began.is_some_and(|began| now.since(began) < WORKLOAD_START);
     match workload.availability() {
-        Some((0, _)) if unready.is_some_and(|pod| cannot_start(pod)) => Code::WorkloadDown,
+        Some((0, _)) if unready.is_some_and(cannot_start) => Code::WorkloadDown,
         _ if is_young && !has_served && workload.health() != Health::Failed => Code::WorkloadStarting,
         Some((0, _)) => Code::WorkloadDown,
         _ => Code::WorkloadDegraded,
