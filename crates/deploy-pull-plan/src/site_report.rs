@@ -10,6 +10,8 @@ pub struct SiteReport {
     pub version: String,
     /// The id of the site's cluster.
     pub cluster: String,
+    /// Changes with each start of the reporting server, and with each election. Unlike the cluster's id, it is not copied with a disk.
+    pub reporter: String,
     /// The last revision that was installed, was rejected, or keeps failing to apply, as `NAME@ID`.
     pub revision: String,
     /// Why that revision does not run.

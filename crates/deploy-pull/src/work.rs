@@ -81,7 +81,7 @@ async fn pull(ctx: &Context, spec: &PullSpec, work: &PullWork, app: Application)
     let sync = app.metadata.annotations.get(ApplicationSource::SYNC);
     let store = Store::open(&spec.directory, revision, sync.map_or("", String::as_str))?;
     let fetcher = &Fetcher::new(spec, &store, Some(revision));
-    let (fetched, signed_at) = match source::fetch(fetcher, revision, &app).await {
+    let (fetched, signed_at) = match source::fetch(ctx, fetcher, revision, &app).await {
         Err(error) if error.is::<Unacceptable>() => {
             return Ok(Outcome::Rejected(error.root_cause().to_string()));
         }

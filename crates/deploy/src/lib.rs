@@ -12,6 +12,7 @@ mod cascade;
 pub mod chart;
 pub mod drain;
 pub mod fleet;
+pub mod lost_images;
 pub mod manifests;
 mod marks;
 pub mod node;

@@ -74,8 +74,14 @@ pub(super) fn offer_on_stick(spec: &PullSpec) -> anyhow::Result<String> {
     checked(&text).with_context(|| format!("{} is damaged: run `skep fleet stick` again", offer.display()))
 }
 
-/// Downloads a revision, and its bases up to one that a kept release was installed from: the cluster has that one's layers.
-pub(super) async fn fetch(spec: &PullSpec, revision: &str, app: &Application) -> anyhow::Result<Vec<Bundle>> {
+/// Downloads a revision, and its bases up to one that a kept release was installed from: the cluster has that one's layers, unless
+/// it has lost images since.
+pub(super) async fn fetch(
+    spec: &PullSpec,
+    revision: &str,
+    app: &Application,
+    has_lost_images: bool,
+) -> anyhow::Result<Vec<Bundle>> {
     let directory = spec.directory.join("download");
     fs::create_dir_all(&directory)?;
     let is_kept = |id: &Digest| {
@@ -108,7 +114,7 @@ pub(super) async fn fetch(spec: &PullSpec, revision: &str, app: &Application) ->
             .since
             .as_ref()
             .map(|base| base.id)
-            .filter(|base| !is_kept(base));
+            .filter(|base| has_lost_images || !is_kept(base));
         chain.insert(0, bundle);
     }
     // Only now: a download that was begun for a replaced release may be this one's base.

@@ -28,6 +28,7 @@ use std::{
 use anyhow::{Context as _, ensure};
 use skep_api::{Application, ApplicationSource, PublicKey, Time};
 use skep_deploy::bundle::created;
+use skep_deploy::lost_images::has_lost_images;
 use skep_deploy_bundle::Bundle;
 use skep_deploy_pull_plan::PullSpec;
 
@@ -92,6 +93,7 @@ pub(crate) async fn offer(spec: &PullSpec) -> anyhow::Result<String> {
 /// # Errors
 /// If the source is away, the revision exceeds a limit, or no key has signed it.
 pub(crate) async fn fetch(
+    ctx: &skep_client::Context,
     fetcher: &Fetcher<'_>,
     revision: &str,
     app: &Application,
@@ -101,7 +103,7 @@ pub(crate) async fn fetch(
     if source.has_bundles() {
         let chain = match source.location().0 {
             "folder" => directory::find(spec, revision)?,
-            "channel" => channel::fetch(spec, revision, app).await?,
+            "channel" => channel::fetch(spec, revision, app, has_lost_images(ctx).await).await?,
             _ => vec![download::fetch(spec, revision).await?],
         };
         let signed_at = chain.last().and_then(created);

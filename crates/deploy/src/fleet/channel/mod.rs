@@ -124,6 +124,7 @@ impl Channel {
             &Site {
                 token_digest: digest_of(token.as_bytes()).to_string(),
                 is_shared: false,
+                returns: 0,
                 former_cluster: String::new(),
                 ..site
             },

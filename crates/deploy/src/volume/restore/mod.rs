@@ -147,6 +147,10 @@ pub async fn run(
     for stage in [Stage::Workloads, Stage::Applications, Stage::Guards] {
         creator.run(&plan.objects, stage, &mut counts).await;
     }
+    if counts.failed == 0 && options.only.is_none() {
+        let requested = site::fetch_lost_images(restore).await;
+        counts.keep(ctx, requested);
+    }
     creator.warn_of_differences();
     // Last, so that the lines about objects do not bury these.
     for unfilled in plan.unfilled.iter().chain(&kept) {

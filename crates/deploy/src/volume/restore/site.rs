@@ -10,8 +10,8 @@ use std::{
 use anyhow::Context as _;
 use futures::TryStreamExt;
 use serde_json::{Value, json};
-use skep_api::{Certificate, Image, ImageSpec, Kind};
-use skep_client::{Header, ResourceId, errors, live, reads};
+use skep_api::{Application, ApplicationSource, Certificate, Image, ImageSpec, Kind};
+use skep_client::{Header, ResourceId, errors, live, reads, writes::request_id};
 use skep_grpc::sealing_keys_client::SealingKeysClient;
 use skep_image_registry::{Archive, CopyOptions, Progress, Reference, scratch};
 use skep_image_transfer::Cluster;
@@ -19,6 +19,7 @@ use skep_proto::PrivateSealingKeys;
 use skep_volume_backup::{Backup, Part, Repository, objects::own_kind};
 
 use super::{Restore, RestoreCounts};
+use crate::lost_images::has_lost_images;
 
 /// Before the objects, which need all of these.
 pub(super) async fn restore(restore: Restore<'_>, saved: &[Value], counts: &mut RestoreCounts) {
@@ -37,6 +38,38 @@ pub(super) async fn restore(restore: Restore<'_>, saved: &[Value], counts: &mut 
     if options.only.is_none() {
         keep("the images", images(restore, saved).await);
     }
+}
+
+/// Has the applications that pull bundles install theirs again, if the backup has left the cluster without its images. After the
+/// data: a release may run hooks.
+pub(super) async fn fetch_lost_images(restore: Restore<'_>) -> anyhow::Result<()> {
+    let ctx = restore.ctx;
+    let namespace = restore.options.namespace.as_deref().unwrap_or_default();
+    let mut apps =
+        errors::if_permitted(live::list_as::<Application>(ctx, namespace, "").await)?.unwrap_or_default();
+    apps.retain(|app| {
+        app.spec
+            .source
+            .as_ref()
+            .is_some_and(|source| source.has_bundles() && !source.suspend)
+    });
+    if apps.is_empty() || !has_lost_images(ctx).await {
+        return Ok(());
+    }
+    for app in apps {
+        let id = ResourceId::new(Kind::Application, &app.metadata.namespace, &app.metadata.name);
+        live::merge(
+            ctx,
+            &id,
+            "",
+            json!({"metadata": {"annotations": {ApplicationSource::SYNC: request_id()}}}),
+        )
+        .await?;
+        ctx.note(format_args!(
+            "{id} fetches its bundle again, for the images that no node has"
+        ));
+    }
+    Ok(())
 }
 
 /// Copies a file of a backup into an empty file, and rewinds that.

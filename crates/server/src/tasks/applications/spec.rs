@@ -69,7 +69,10 @@ pub(super) fn of(
         namespace: meta.namespace.clone(),
         name: meta.name.clone(),
         source: source.clone(),
-        report: (!source.site.is_empty()).then(|| report(state, replica.store.cluster_id(), app)),
+        report: (!source.site.is_empty()).then(|| SiteReport {
+            reporter: reporter(replica),
+            ..report(state, replica.store.cluster_id(), app)
+        }),
         directory,
         allowed_sources: allowed_sources(state, &ObjectKey::new(&meta.namespace, account)),
         ..PullSpec::default()
@@ -92,6 +95,11 @@ fn allowed_sources(state: &State, account: &ObjectKey) -> Vec<String> {
     granted.map(str::to_owned).collect()
 }
 
+fn reporter(replica: &Replica) -> String {
+    static PROCESS: std::sync::LazyLock<String> = std::sync::LazyLock::new(crate::stamp::uid);
+    format!("{:.8}-{}", *PROCESS, replica.store.term().0)
+}
+
 /// A site's state for its channel. `Unreachable` is omitted: it is stale on delivery.
 fn report(state: &State, cluster: &str, app: &Application) -> SiteReport {
     let pulled = app.status.source.clone().unwrap_or_default();
@@ -108,6 +116,7 @@ fn report(state: &State, cluster: &str, app: &Application) -> SiteReport {
     SiteReport {
         version: env!("CARGO_PKG_VERSION").to_owned(),
         cluster: cluster.to_owned(),
+        reporter: String::new(),
         revision: pulled.revision,
         rejection,
         health: String::from_iter(health.map(|health| &*health.reason)),

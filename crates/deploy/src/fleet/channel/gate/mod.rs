@@ -11,6 +11,9 @@ use skep_deploy_pull_plan::SiteReport;
 
 use crate::fleet::waves::{self, WaveSize};
 
+/// The late report of a former leader accounts for two.
+const RETURNS_OF_A_CLONE: u32 = 3;
+
 /// The sites of a channel, by name.
 pub type Sites = BTreeMap<String, Site>;
 
@@ -69,7 +72,11 @@ pub struct Site {
     pub healthy_since: Option<Time>,
     /// The id of the cluster that reported before the present one.
     pub former_cluster: String,
-    /// True once that cluster has reported again: two have the site's name and token. A new token resets this.
+    /// The reporter before the present one.
+    pub former_reporter: String,
+    /// How often in a row the former reporter has reported again.
+    pub returns: u32,
+    /// True once the former cluster has reported again, or two reporters take turns: two have the site's name and token. A new token resets this.
     pub is_shared: bool,
 }
 
@@ -113,6 +120,16 @@ impl Site {
         if is_other {
             self.is_shared |= !report.cluster.is_empty() && report.cluster == self.former_cluster;
             self.former_cluster.clone_from(&self.report.cluster);
+        }
+        if report.reporter != self.report.reporter {
+            let has_returned = !report.reporter.is_empty() && report.reporter == self.former_reporter;
+            self.returns = if has_returned {
+                self.returns.saturating_add(1)
+            } else {
+                0
+            };
+            self.is_shared |= self.returns >= RETURNS_OF_A_CLONE;
+            self.former_reporter.clone_from(&self.report.reporter);
         }
         let since = self
             .healthy_since

@@ -147,6 +147,23 @@ fn two_clusters_with_one_name_are_noticed_and_a_replaced_or_upgraded_one_is_not(
 }
 
 #[test]
+fn a_clone_is_noticed_and_restarts_and_elections_are_not() {
+    let is_shared = |reporters: &str| {
+        let mut site = Site::default();
+        for reporter in reporters.chars() {
+            let report = SiteReport {
+                reporter: reporter.to_string(),
+                ..SiteReport::default()
+            };
+            site.record_report(report, Time::from_secs(0));
+        }
+        site.is_shared
+    };
+    assert!(is_shared("aabbaba"));
+    assert!(!is_shared("abcdefg") && !is_shared("aababbbcbccdcd"));
+}
+
+#[test]
 fn publishing_again_with_more_failures_allowed_resumes() {
     let mut fleet = Fleet::of(8);
     fleet.publish("broken", &[], 0);
