@@ -55,6 +55,7 @@ mod selector;
 mod send_sync;
 mod shared;
 pub mod stack;
+pub mod steady_clock;
 mod suggest;
 mod time;
 pub mod tunnels;

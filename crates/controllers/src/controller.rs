@@ -49,6 +49,8 @@ pub struct Context<'a> {
     pub at: Duration,
     /// For how long this leader has run the controllers without a write that failed to reach the log.
     pub led_for: Duration,
+    /// For how long the leader's clock has run without a step.
+    pub steady_for: Duration,
     /// The nodes' leases, by name. A new leader grants every node a fresh one.
     pub leases: &'a BTreeMap<String, Lease>,
     /// Since when nodes are not ready.
@@ -70,6 +72,14 @@ pub struct Shared {
 }
 
 impl Context<'_> {
+    /// The clock, for whoever deletes by it.
+    pub(crate) fn clock(&self) -> skep_api::steady_clock::Reading {
+        skep_api::steady_clock::Reading {
+            now: self.now,
+            steady_for: self.steady_for,
+        }
+    }
+
     /// The duration of a node's lease in a cluster of this size.
     pub(crate) fn lease_duration(&self) -> Duration {
         self.settings.lease(self.state.count(Kind::Node))

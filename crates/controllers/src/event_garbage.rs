@@ -41,10 +41,14 @@ impl Controller for EventGarbageCollector {
         let mut events: Vec<&Event> = ctx.state.list::<Event>(None).collect();
         events.sort_by_key(|event| written_at(event, ctx.now));
         let surplus = events.len().saturating_sub(ctx.settings.events_max);
-        let old = events
-            .partition_point(|event| ctx.now.since(written_at(event, ctx.now)) >= ctx.settings.event_ttl);
-        let count = surplus.max(old);
-        let changes = events
+        let (oldest, others) = events.split_at(surplus);
+        let is_expired = |event: &&&Event| {
+            let written = written_at(event, ctx.now);
+            written == Time::default() || ctx.clock().has_expired(written.plus(ctx.settings.event_ttl))
+        };
+        let due = Vec::from_iter(oldest.iter().chain(others.iter().filter(is_expired)));
+        let count = due.len();
+        let changes = due
             .iter()
             .take(count.min(EVENTS_PER_PASS_MAX))
             .filter_map(|event| ctx.state.object(Kind::Event, &event.key()))

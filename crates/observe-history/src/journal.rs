@@ -4,7 +4,7 @@
 
 use std::{collections::VecDeque, fs, io, path::PathBuf, sync::Arc, time::Duration};
 
-use skep_api::Time;
+use skep_api::{Time, steady_clock::Reading};
 use skep_state::{State, StateEvent};
 use skep_store::Vault;
 
@@ -91,9 +91,9 @@ impl Journal {
     ///
     /// # Errors
     /// If the disk is nearly full or fails, or the state is too large for the journal. The call can be repeated.
-    pub fn record(&mut self, state: &State, now: Time) -> Result<Continuity, HistoryError> {
-        let recorded = self.catch_up(state, now);
-        self.prune(now)?;
+    pub fn record(&mut self, state: &State, clock: Reading) -> Result<Continuity, HistoryError> {
+        let recorded = self.catch_up(state, clock.now);
+        self.prune(clock)?;
         recorded
     }
 
@@ -197,11 +197,14 @@ impl Journal {
         large || long || expired
     }
 
-    fn prune(&mut self, now: Time) -> io::Result<()> {
+    fn prune(&mut self, clock: Reading) -> io::Result<()> {
         while let Some(oldest) = self.segments.front() {
             let bytes: u64 = self.segments.iter().map(|segment| segment.bytes).sum();
             let next = self.segments.iter().skip(1).find_map(|segment| segment.start);
-            if bytes <= self.retention.bytes && next.is_none_or(|next| next.time >= self.horizon(now)) {
+            let is_old = |next: Mark| {
+                next.time < self.horizon(clock.now) && clock.has_expired(next.time.plus(self.retention.age))
+            };
+            if bytes <= self.retention.bytes && !next.is_some_and(is_old) {
                 return Ok(());
             }
             fs::remove_file(self.directory.file(oldest.number))?;

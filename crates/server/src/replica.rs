@@ -20,9 +20,15 @@ pub(crate) struct Replica {
     pub shutdown: CancellationToken,
     /// The evidence of this server's parts.
     pub evidence: Ledger,
+    pub clock: std::sync::Mutex<crate::clock::StepDetector>,
 }
 
 impl Replica {
+    /// The clock, for whoever deletes by it.
+    pub(crate) fn read_clock(&self) -> skep_api::steady_clock::Reading {
+        skep_sys::Locked::locked(&self.clock).read(crate::clock::now())
+    }
+
     /// True while this server is the leader.
     pub(crate) fn leads(&self) -> bool {
         *self.store.leadership().borrow()

@@ -236,7 +236,7 @@ pub(super) fn expire(ctx: &Context<'_>, job: &Job, result: &mut Reconciled) {
     let (Some(ttl), Some(ended)) = (ttl, ended) else {
         return;
     };
-    let expires = ended.plus(Duration::from_secs(ttl));
+    let expires = ctx.clock().expiry(ended.plus(Duration::from_secs(ttl)));
     if ctx.now < expires {
         return result.again_at(ctx.now, expires);
     }

@@ -59,6 +59,7 @@ pub struct Manager {
     clock_ahead: Option<i64>,
     /// The monotonic time of the term's first pass, or of the last write that did not reach the log.
     began_at: Option<Duration>,
+    clock: skep_api::steady_clock::SteadyClock,
     /// The revision up to which events have been processed.
     seen: u64,
 }
@@ -100,6 +101,7 @@ impl Manager {
             steps,
             clock_ahead: None,
             began_at: None,
+            clock: skep_api::steady_clock::SteadyClock::default(),
             seen: 0,
         };
         manager.begin(state);
@@ -331,6 +333,7 @@ impl Manager {
             now: moment.wall,
             at: moment.at,
             led_for: moment.at.saturating_sub(began_at),
+            steady_for: self.clock.read(moment.wall, moment.at).steady_for,
             leases: &leases,
             outages: &self.outages,
             scheduler: self.scheduling.scheduler(),

@@ -53,6 +53,7 @@ pub(crate) struct Sim {
     set_forward: Duration,
     /// On the monotonic clock.
     term_began: Duration,
+    clock_set: Duration,
     queue: BTreeSet<WorkItem>,
     timers: BTreeMap<WorkItem, Time>,
     seen: u64,
@@ -78,6 +79,7 @@ impl Sim {
             outages: Outages::default(),
             set_forward: Duration::ZERO,
             term_began: Duration::ZERO,
+            clock_set: Duration::ZERO,
             queue: BTreeSet::new(),
             timers: BTreeMap::new(),
             seen: 0,
@@ -305,6 +307,7 @@ impl Sim {
     /// Sets the leader's wall clock forward. Timers and leases use another clock.
     pub(crate) fn set_clock(&mut self, forward_secs: u64) {
         let forward = Duration::from_secs(forward_secs);
+        self.clock_set = self.at();
         self.set_forward += forward;
         self.now = self.now.plus(forward);
         for time in self.timers.values_mut() {
@@ -361,6 +364,7 @@ impl Sim {
                 now,
                 at: self.at(),
                 led_for: self.at().saturating_sub(self.term_began),
+                steady_for: self.at().saturating_sub(self.term_began.max(self.clock_set)),
                 leases: &self.leases,
                 outages: &self.outages,
                 scheduler: &self.scheduler,
@@ -424,6 +428,7 @@ impl Sim {
             now: self.now,
             at: self.at(),
             led_for: self.at().saturating_sub(self.term_began),
+            steady_for: self.at().saturating_sub(self.term_began.max(self.clock_set)),
             leases: &self.leases,
             outages: &self.outages,
             scheduler: &self.scheduler,

@@ -3,6 +3,7 @@
 use std::fs;
 
 use skep_api::Kind;
+use skep_api::steady_clock::Reading;
 use skep_observe_history::{Continuity, HistoryError};
 use skep_test_kit::{at, noise};
 
@@ -45,6 +46,22 @@ fn expired_changes_leave_the_disk_and_other_files_stay() {
 }
 
 #[test]
+fn a_clock_that_has_jumped_ahead_removes_nothing() {
+    let mut server = Server::new();
+    server.write(20, set_mode("second"));
+    let jumped = Reading {
+        now: at(400 * DAY),
+        steady_for: std::time::Duration::from_secs(60),
+    };
+    server.journal.record(&server.state, jumped).unwrap();
+    server.write(30, set_mode("third"));
+    assert_eq!(
+        [15, 30].map(|seconds| server.mode_at(seconds)),
+        ["first", "third"]
+    );
+}
+
+#[test]
 fn the_oldest_states_are_pruned_for_space() {
     let mut server = Server::new();
     let mode = |seconds: u64| noise(&seconds.to_string(), 8000);
@@ -62,7 +79,7 @@ fn a_state_that_is_too_large_leaves_a_gap() {
     let mut server = Server::new();
     server.apply(20, set_mode(&noise("large", 120_000)));
     assert!(matches!(
-        server.journal.record(&server.state, at(20)),
+        server.journal.record(&server.state, Reading::believed(at(20))),
         Err(HistoryError::TooSmall)
     ));
     server.write(30, set_mode("small"));

@@ -88,7 +88,10 @@ impl Server {
 
     fn record(&mut self) -> Continuity {
         self.journal
-            .record(&self.state, at(self.seconds))
+            .record(
+                &self.state,
+                skep_api::steady_clock::Reading::believed(at(self.seconds)),
+            )
             .expect("room on the disk")
     }
 

@@ -17,7 +17,6 @@ use tokio::{sync::Mutex, time};
 use crate::{
     ServerConfig,
     blocking::long,
-    clock::now,
     failure::Failure,
     replica::Replica,
     shares::{PerKey, Tenant},
@@ -119,7 +118,7 @@ impl History {
         self.with_journal(retention, |journal| match self.replica.view() {
             // A server that joins has not received the cluster's objects yet.
             state if state.revision() == 0 => Ok(Continuity::Continued),
-            state => journal.record(&state, now()),
+            state => journal.record(&state, self.replica.read_clock()),
         })
         .await
     }
@@ -150,11 +149,11 @@ impl History {
         })?;
         let archive = self.with_journal(retention, |journal| {
             let state = self.replica.view();
-            let now = now();
-            if let Err(error) = journal.record(&state, now) {
+            let clock = self.replica.read_clock();
+            if let Err(error) = journal.record(&state, clock) {
                 tracing::debug!(%error, "a query finds a gap at the end of the history");
             }
-            Ok(journal.archive(&state, now))
+            Ok(journal.archive(&state, clock.now))
         });
         Ok(archive.await?)
     }

@@ -137,7 +137,7 @@ async fn revoke(
     for _ in 0..ATTEMPTS {
         let state = replica.read(false).await?;
         let mut changes = vec![change(&state)?];
-        changes.extend(ended(&state, now()));
+        changes.extend(ended(&state, replica.read_clock()));
         match replica.propose("", changes).await?.into_iter().next() {
             Some(Err(
                 Refusal::Conflict { .. } | Refusal::AlreadyExists { .. } | Refusal::NotFound { .. },
@@ -210,11 +210,11 @@ fn empty(key: ObjectKey) -> Secret {
     secret
 }
 
-fn ended(state: &State, now: Time) -> Vec<Change> {
+fn ended(state: &State, clock: skep_api::steady_clock::Reading) -> Vec<Change> {
     let secrets = state.list::<Secret>(Some(NAMESPACE));
     let ended = secrets
         .filter(|secret| secret.r#type == REVOKED_TYPE)
-        .filter(|secret| time_in(secret, ENDS).is_some_and(|ends| ends < now));
+        .filter(|secret| time_in(secret, ENDS).is_some_and(|ends| clock.has_expired(ends)));
     ended
         .map(|secret| Change::delete(&secret.clone().into(), DeleteOptions::default()))
         .collect()

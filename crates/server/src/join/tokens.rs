@@ -64,7 +64,9 @@ pub(crate) async fn create(
         return Err(Failure::BadRequest(message));
     }
     let mut changes = vec![Change::create(known.stored.clone())];
-    changes.extend(expired.into_iter().map(|known| delete(&known)));
+    let clock = replica.read_clock();
+    let expired = expired.iter().filter(|known| clock.has_expired(known.expires));
+    changes.extend(expired.map(delete));
     let outcomes = replica.propose("", changes).await?;
     match outcomes.into_iter().next() {
         Some(Err(refusal)) => Err(refusal.into()),

@@ -81,6 +81,7 @@ async fn serve(
             settings,
             shutdown: shutdown.clone(),
             evidence: skep_observe_evidence::Ledger::default(),
+            clock: std::sync::Mutex::default(),
         }),
         identity: home.clone(),
         peers,

@@ -65,7 +65,7 @@ async fn check_and_share(judge: &Judge) {
         let shared = SharedEvidence {
             name: own_name(replica),
             is_server: true,
-            evidence: Some(replica.evidence.evidence(now())),
+            evidence: Some(replica.evidence.evidence(replica.read_clock().now)),
             // A witness has no Secrets, so it knows no receivers.
             notified: if usage.membership.is_witness {
                 Vec::new()

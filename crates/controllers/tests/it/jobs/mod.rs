@@ -267,6 +267,19 @@ fn a_job_is_deleted_some_time_after_its_end_with_its_pods() {
 }
 
 #[test]
+fn a_clock_that_jumps_past_the_end_of_a_job_s_ttl_has_to_stay_for_an_hour() {
+    let mut sim = Sim::new();
+    let sum = job("sum").image("exits:0");
+    sim.create(sum.with(|spec| spec.ttl_seconds_after_finished = Some(86_400)));
+    sim.advance(30);
+    sim.set_clock(400 * 86_400);
+    sim.advance(3500);
+    assert!(sim.find::<Job>("sum").is_some());
+    sim.advance(200);
+    assert_eq!(sim.find::<Job>("sum"), None);
+}
+
+#[test]
 fn pods_of_a_deleted_job_are_let_go() {
     for (propagation, left) in [
         (Propagation::Background, 0),
