@@ -52,7 +52,7 @@ pub fn hand_over(record: &mut VolumeReplication, handover: Handover) {
     }
 }
 
-/// Begins a second copy on a node, in place of the one that there may be. A copy without a report is made anew, whatever its node has.
+/// Begins a second copy on a node, in place of the one that there may be.
 pub fn rebuild_on(record: &mut VolumeReplication, node: &str) {
     if record.active().all(|copy| copy.node != node) {
         record.copies.retain(|copy| copy.node != node);

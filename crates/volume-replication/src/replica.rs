@@ -1,7 +1,7 @@
 //! The next step of one copy, from the record as its node has last received it and from the state of its device.
 
 use serde::{Deserialize, Serialize};
-use skep_api::{CopyDisk, CopyObservation, CopyState, Handover, VolumeCopy, VolumeReplication};
+use skep_api::{CopyDisk, CopyState, Handover, VolumeCopy, VolumeReplication};
 
 use crate::{Device, LatestRecord, Link, Request};
 
@@ -29,6 +29,8 @@ pub struct Observed {
     pub is_link_stale: bool,
     /// True if the peer has been away for long enough to have claimed the volume itself.
     pub is_peer_overdue: bool,
+    /// True if the peer answers, and DRBD has ended several connections in a row with these files.
+    pub is_refused: bool,
 }
 
 /// The state that a node keeps with the files of its copy.
@@ -138,7 +140,9 @@ impl Replica {
         };
         if device.is_primary && !leads {
             act(Action::Abandon)
-        } else if own.state == CopyState::Retired || !own.is_current() && observed.stored.is_none() {
+        } else if own.state == CopyState::Retired
+            || !own.is_current() && (observed.stored.is_none() || is_unusable(record, observed))
+        {
             act(Action::Down)
         } else if !is_whole || observed.stored.is_none() && record.is_redundant() {
             damaged(record, own, device, observed)
@@ -229,21 +233,28 @@ fn release(observed: &Observed) -> Option<Action> {
     }
 }
 
-/// Files are created only for an outdated copy whose primary is whole, and a retired copy stays until its successor is current. A new copy
-/// replaces what is left of an earlier one, whose generation DRBD may no longer know.
+/// Files are created only for an outdated copy whose primary is whole, and a retired copy stays until its successor is current.
 fn without_device(record: &VolumeReplication, own: &VolumeCopy, observed: &Observed) -> Step {
     let is_spare = record.is_redundant() || record.active().next().is_none();
-    let source = record.copy(&record.primary).map(|copy| copy.observed.disk);
-    let has_source = matches!(source, Some(CopyDisk::UpToDate | CopyDisk::Consistent));
-    let is_new = own.observed == CopyObservation::default();
     match (own.state, observed.stored.is_some()) {
         (CopyState::Retired, true) => act(is_spare.then_some(Action::Erase)),
         (CopyState::Retired, false) => request_step(Request::Erased),
-        (CopyState::Outdated, true) if is_new && has_source => act(Action::Create),
+        (CopyState::Outdated, true) if is_unusable(record, observed) => act(Action::Create),
         (_, true) => act(Action::Up),
-        (CopyState::Outdated, false) => act(has_source.then_some(Action::Create)),
+        (CopyState::Outdated, false) => act(has_source(record).then_some(Action::Create)),
         (CopyState::Current, false) => request_step(Request::Failed),
     }
+}
+
+fn has_source(record: &VolumeReplication) -> bool {
+    let source = record.copy(&record.primary).map(|copy| copy.observed.disk);
+    matches!(source, Some(CopyDisk::UpToDate | CopyDisk::Consistent))
+}
+
+/// DRBD refuses the files of an earlier copy whose generation it no longer knows. Only that refusal shows that the primary can be
+/// reached, and so that new files would be filled: the record is no proof.
+fn is_unusable(record: &VolumeReplication, observed: &Observed) -> bool {
+    observed.is_refused && has_source(record)
 }
 
 /// A copy that is not whole leaves the volume to the other one, and is resynchronized; a failed disk is attached anew.
@@ -284,6 +295,31 @@ fn request_step(request: Request) -> Step {
 mod tests {
     use super::*;
     use crate::arbiter;
+
+    #[test]
+    fn the_files_of_an_earlier_copy_stay_until_the_primary_has_refused_them() {
+        let mut record = VolumeReplication::new("a");
+        record.copies[0].observed.disk = CopyDisk::UpToDate;
+        arbiter::rebuild_on(&mut record, "b");
+        let attached = Device {
+            disk: CopyDisk::Consistent,
+            link: Link::Waiting,
+            ..Device::default()
+        };
+        let actions = |is_refused| {
+            [None, Some(attached)].map(|device| {
+                let observed = Observed {
+                    device,
+                    stored: Some(Stored::default()),
+                    is_refused,
+                    ..Observed::default()
+                };
+                Replica::new("b", 1).step(Some(&record), &observed).action
+            })
+        };
+        assert_eq!(actions(false), [Some(Action::Up), None]);
+        assert_eq!(actions(true), [Some(Action::Create), Some(Action::Down)]);
+    }
 
     #[test]
     fn a_copy_whose_files_are_removed_under_its_device_is_made_again_unless_it_is_the_last() {

@@ -44,6 +44,8 @@ pub(super) struct LocalCopy {
     pauses: BTreeMap<Action, (Instant, Backoff)>,
     /// The connection that was tried last, and how often in vain.
     attempts: (Option<Connection>, u32),
+    /// True from the creation of the files until their first connection: new files would be refused as well.
+    is_blank: bool,
     error: String,
     reported: Option<(Instant, Report)>,
 }
@@ -70,6 +72,7 @@ impl LocalCopy {
             peer_lost_at: None,
             pauses: BTreeMap::new(),
             attempts: (None, 0),
+            is_blank: false,
             error: String::new(),
             reported: None,
             handles,
@@ -216,6 +219,9 @@ impl LocalCopy {
             is_in_use: !is_leaving || target.is_in_use().await,
             can_connect: target.connection.is_some(),
             is_link_stale: local.connection != target.connection,
+            is_refused: self.attempts.1 >= REFUSALS_MAX
+                && !self.is_blank
+                && device.is_none_or(|device| device.link == Link::Off),
             is_peer_overdue: self
                 .peer_lost_at
                 .is_some_and(|at| at.elapsed() >= PRIMARY_TIMEOUT),
@@ -241,7 +247,8 @@ impl LocalCopy {
             ?action,
             "changing a replicated volume"
         );
-        self.settle(target.run(action, local).await);
+        let is_done = self.settle(target.run(action, local).await);
+        self.is_blank |= is_done && action == Action::Create;
         Duration::ZERO
     }
 
@@ -260,6 +267,7 @@ impl LocalCopy {
     }
 
     fn count_attempts(&mut self, link: Link, connection: Option<&Connection>) {
+        self.is_blank &= !link.is_up();
         if link.is_up() || self.attempts.0.as_ref() != connection {
             self.attempts = (connection.cloned(), 0);
         }

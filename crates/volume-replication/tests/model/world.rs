@@ -204,6 +204,8 @@ impl World {
             stored: Some(agent.stored),
             can_connect: true,
             is_peer_overdue,
+            // The worst case: files that are not attached count as refused, whether the peer lives or not.
+            is_refused: self.nodes.is_some() && self.pair.sides[node].device.is_none(),
             ..Observed::default()
         };
         if let (Some(Bug::RestartedSecondaryTakesOver), Some(device)) = (self.bug, &mut observed.device)
