@@ -28,18 +28,15 @@ pub(super) fn is_not_found(error: &Error) -> bool {
     status(error) == Some(404)
 }
 
-/// True if a start has lost its shim before the container's process was created.
+/// True if a start has lost its shim. Since containerd 2.3.2, the shim may also end between the creation of the task and its start,
+/// and Docker passes that error on without a prefix.
 pub(super) fn is_shim_gone(error: &Error) -> bool {
     let Error::DockerResponseServerError { message, .. } = error else {
         return false;
     };
-    let causes = [
-        "ttrpc: closed",
-        "failed to start shim",
-        "connection reset by peer",
-        "broken pipe",
-    ];
-    message.contains("failed to create task") && causes.iter().any(|cause| message.contains(cause))
+    let causes = ["failed to start shim", "connection reset by peer", "broken pipe"];
+    message.contains("ttrpc: closed")
+        || message.contains("failed to create task") && causes.iter().any(|cause| message.contains(cause))
 }
 
 /// The HTTP status of the engine's answer.
