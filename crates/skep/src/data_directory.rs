@@ -36,7 +36,7 @@ pub(crate) async fn claim(path: &Path, config_file: &Path) {
         drop(
             thread::Builder::new()
                 .name("data directory".to_owned())
-                .spawn(move || watch(&table, &path, first)),
+                .spawn(move || watch(&table, &path, first.as_ref())),
         );
     }
 }
@@ -73,7 +73,7 @@ fn disk(path: &Path) -> Option<(String, PathBuf)> {
 }
 
 /// The kernel wakes this thread at each mount and unmount.
-fn watch(table: &fs::File, path: &Path, first: Option<(String, PathBuf)>) {
+fn watch(table: &fs::File, path: &Path, first: Option<&(String, PathBuf)>) {
     let mut seen = None;
     loop {
         let polled = poll(
@@ -81,6 +81,7 @@ fn watch(table: &fs::File, path: &Path, first: Option<(String, PathBuf)>) {
             PollTimeout::NONE,
         );
         if polled.is_err() {
+            #[expect(clippy::disallowed_methods, reason = "a failing poll must not spin")]
             thread::sleep(RETRY_EVERY);
         }
         // Far cheaper than the table, on a node with many pods.
@@ -88,7 +89,7 @@ fn watch(table: &fs::File, path: &Path, first: Option<(String, PathBuf)>) {
         if directory.is_some() && std::mem::replace(&mut seen, directory) == directory {
             continue;
         }
-        if first.is_some() && disk(path).is_some_and(|now| Some(now) != first) {
+        if first.is_some() && disk(path).is_some_and(|now| Some(&now) != first) {
             eprintln!(
                 "error: the data directory {} now leads to another disk, so skep ends before it writes there; its containers go on running",
                 path.display()

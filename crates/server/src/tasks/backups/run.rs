@@ -313,7 +313,7 @@ impl<'a> Run<'a> {
             let attempt = self.report.attempt.clone();
             drop(
                 write_status(replica, self.schedule, |status| {
-                    status.last_success = Some(attempt)
+                    status.last_success = Some(attempt);
                 })
                 .await,
             );

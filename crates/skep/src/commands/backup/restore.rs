@@ -85,7 +85,7 @@ pub(super) async fn run(args: &RestoreArgs, ctx: &Context) -> anyhow::Result<Exi
         drop(resumed.inspect_err(|error| {
             ctx.warn(format_args!(
                 "its schedule may still wait for this restore: {error:#}"
-            ))
+            ));
         }));
     }
     output::write(&format!(
