@@ -114,6 +114,7 @@ impl SimAgent {
         let (up, messages) = mpsc::channel(16);
         let hello = Hello {
             server_name: String::new(),
+            generation: None,
             node_name: self.name.clone(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             node: Some(self.node()),
@@ -197,7 +198,8 @@ impl Session<'_> {
                 | Down::OpenTunnel(_)
                 | Down::TellAgain(_)
                 | Down::Network(_)
-                | Down::NetworkSettled(_),
+                | Down::NetworkSettled(_)
+                | Down::GenerationRecorded(_),
             )
             | None => {}
         }

@@ -72,6 +72,8 @@ impl Code {
             // The machine has missed several checks already.
             Self::DiskFailing
             | Self::DataMisplaced
+            | Self::NodeCopied
+            | Self::StateOutdated
             | Self::EngineFailing
             | Self::ShimFailing
             | Self::DnsFailing
@@ -111,6 +113,12 @@ codes! {
     DataMisplaced: Critical,
         "A path with data does not lead to the disk that has it: that is not mounted, or another one is. New pods and backups wait.",
         "Mount the disk. To go on with what is there, run `skep agent accept PATH` on that machine, and restart the path's pods.";
+    NodeCopied: Critical,
+        "A machine has gone back to an older image of a node's disk, or is a clone. It is refused: containers that run keep running, and no others start.",
+        "If it is the original, run `skep node accept NAME`. If it is a new one, run `skep reset` there, and join under another name.";
+    StateOutdated: Critical,
+        "The servers have gone back to an older disk image. A node that knows a later state is refused, and keeps its pods as they are.",
+        "Restore a later snapshot, or go on with this state: `skep node accept --all`.";
     LogRefusesWrites: Critical,
         "A server cannot add to its log. While it leads, nothing can be changed, and pods' states are out of date.",
         "Free space on the disk with its data directory.";

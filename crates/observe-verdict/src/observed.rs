@@ -63,7 +63,8 @@ pub struct Sighting {
 }
 
 impl Sighting {
-    pub(crate) fn is_fresh(&self) -> bool {
+    /// True if the machine has been heard recently enough to be believed.
+    pub fn is_fresh(&self) -> bool {
         self.age <= EVIDENCE_AGE_MAX
     }
 }

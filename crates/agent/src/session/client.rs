@@ -9,7 +9,8 @@ use skep_agent_node::{
 };
 use skep_api::Struct;
 use skep_proto::{
-    AgentMessage, Assignments, Heartbeat, Hello, ServerMessage, Welcome, agent_message::Message as Up,
+    AgentMessage, Assignments, Generation, GenerationRecorded, Heartbeat, Hello, ServerMessage,
+    VolumeOperation, Welcome, agent_message::Message as Up, open_tunnel::Purpose,
     server_message::Message as Down,
 };
 use tokio::{
@@ -23,6 +24,7 @@ use super::{
     TunnelHandles,
     connect::{DialError, Dialer, node_client},
     dispatch::Tunnels,
+    generation::Generations,
     reconnect::Reconnect,
 };
 use crate::{
@@ -72,6 +74,7 @@ pub(crate) struct Handles {
 pub(crate) struct Session {
     handles: Arc<Handles>,
     dialer: Dialer,
+    generations: Arc<Generations>,
     membership: Option<Arc<Membership>>,
     assignments: mpsc::Sender<Assignments>,
     /// The Node as the agent would register it.
@@ -133,6 +136,7 @@ impl Session {
     ) -> Result<Self, AgentError> {
         let dialer = Dialer::new(&handles.config.server, membership.as_ref())?;
         Ok(Self {
+            generations: Generations::open(&handles.config.data_dir),
             handles,
             dialer,
             membership,
@@ -197,7 +201,9 @@ impl Session {
         }
         let mut client = node_client(connection.clone());
         let (up, messages) = mpsc::channel(16);
-        let _ = up.send(self.hello()).await;
+        let mut generation = self.generations.subscribe();
+        let held = *generation.borrow_and_update();
+        let _ = up.send(self.hello(held)).await;
         let answered = client.session(ReceiverStream::new(messages));
         let answered = tokio::time::timeout(WELCOME_TIMEOUT, answered).await;
         let answered = answered.map_err(|_| SessionError::NoWelcome)?;
@@ -214,17 +220,20 @@ impl Session {
         let mut writer = Writer {
             outbox: Arc::clone(&self.handles.outbox),
             health: Arc::clone(&self.handles.health),
+            generation,
             up,
             sent: 0,
         };
         let mut tunnels = Tunnels::new(Arc::clone(&self.handles.tunnel), client);
         let link = Arc::clone(&self.handles.link);
         let dialer = self.dialer.clone();
+        let (recorded, records) = watch::channel(None);
         tokio::select! {
             error = writer.run(beats) => Err(error),
             () = link.suspected() => Err(SessionError::Suspected),
             () = link.overtaken(&server, || dialer.servers()) => Err(SessionError::Unreachable),
-            result = self.read(&mut down, &mut tunnels, &heartbeat) => result,
+            never = Arc::clone(&self.generations).keep(records, &self.handles.tunnel.roster) => match never {},
+            result = self.read(&mut down, &mut tunnels, &heartbeat, &recorded) => result,
         }
     }
 
@@ -239,7 +248,7 @@ impl Session {
             .await
     }
 
-    fn hello(&mut self) -> AgentMessage {
+    fn hello(&mut self, generation: Option<Generation>) -> AgentMessage {
         let hello = Hello {
             node_name: self.handles.config.node_name.clone(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -247,6 +256,7 @@ impl Session {
             network: self.handles.config.connects_pods(),
             format: skep_api::format::NEWEST,
             server_name: self.handles.config.server_name.clone(),
+            generation,
         };
         AgentMessage {
             message: Some(Up::Hello(hello)),
@@ -281,6 +291,9 @@ impl Session {
     fn apply_welcome(&self, welcome: &Welcome) {
         self.handles.link.set_ca_bundle(&welcome.ca_bundle_pem);
         self.handles.alerts.configure(welcome.alerts.as_ref());
+        let own_servers = usize::from(!self.handles.config.server_name.is_empty());
+        self.generations
+            .set_with_only_server(welcome.servers.len() <= own_servers);
         let replace = |logs: &mut _| std::mem::replace(logs, welcome.logs.clone()) != welcome.logs;
         self.handles.log_settings.send_if_modified(replace);
         let Some(membership) = &self.membership else {
@@ -300,6 +313,7 @@ impl Session {
         down: &mut Streaming<ServerMessage>,
         tunnels: &mut Tunnels,
         heartbeat: &watch::Sender<Duration>,
+        recorded: &watch::Sender<Option<GenerationRecorded>>,
     ) -> Result<(), SessionError> {
         loop {
             let message = tokio::select! {
@@ -315,7 +329,13 @@ impl Session {
                     }
                 }
                 Some(Down::Ack(ack)) => self.handles.outbox.confirm(ack.messages),
-                Some(Down::OpenTunnel(open)) => tunnels.open(open),
+                Some(Down::OpenTunnel(open)) => {
+                    if open.purpose.as_ref().is_some_and(is_backup) {
+                        self.generations.note_backup();
+                    }
+                    tunnels.open(open);
+                }
+                Some(Down::GenerationRecorded(one)) => drop(recorded.send_replace(Some(one))),
                 Some(Down::TellAgain(_)) => self.handles.outbox.resend_pods(),
                 Some(Down::Welcome(welcome)) => {
                     self.apply_welcome(&welcome);
@@ -327,6 +347,16 @@ impl Session {
             }
         }
     }
+}
+
+fn is_backup(purpose: &Purpose) -> bool {
+    let (Purpose::Volume(task) | Purpose::VolumeChanges(task) | Purpose::NodeData(task)) = purpose else {
+        return false;
+    };
+    matches!(
+        task.operation(),
+        VolumeOperation::Backup | VolumeOperation::BackupTogether
+    )
 }
 
 /// The heartbeat interval that the server requests.
@@ -343,6 +373,7 @@ fn pause(heartbeat: Duration) -> Duration {
 struct Writer {
     outbox: Arc<Outbox>,
     health: Arc<NodeHealth>,
+    generation: watch::Receiver<Option<Generation>>,
     up: mpsc::Sender<AgentMessage>,
     /// Messages since hello.
     sent: u64,
@@ -351,6 +382,7 @@ struct Writer {
 impl Writer {
     async fn run(&mut self, heartbeat: watch::Receiver<Duration>) -> SessionError {
         let mut evidence_due = Instant::now();
+        let mut advanced = None;
         loop {
             while let Some(message) = self.outbox.next(self.sent + 1) {
                 if self.send(message).await.is_err() {
@@ -363,9 +395,15 @@ impl Writer {
                 () = tokio::time::sleep_until(due) => {
                     evidence_due = Instant::now() + EVIDENCE_EVERY;
                     let evidence = Some(self.health.evidence.evidence(clock::now()));
-                    let message = AgentMessage { message: Some(Up::Heartbeat(Heartbeat { evidence })) };
+                    let message = AgentMessage { message: Some(Up::Heartbeat(Heartbeat { evidence, generation: advanced.take() })) };
                     if self.send(message).await.is_err() {
                         return SessionError::Closed;
+                    }
+                }
+                Ok(()) = self.generation.changed() => {
+                    advanced = self.generation.borrow().filter(|held| held.number > held.recorded);
+                    if advanced.is_some() {
+                        evidence_due = Instant::now();
                     }
                 }
                 () = self.outbox.changed() => tokio::time::sleep(COALESCE).await,

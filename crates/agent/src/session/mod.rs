@@ -7,6 +7,7 @@ mod connect;
 mod copy;
 mod dispatch;
 mod exec;
+mod generation;
 mod image;
 mod logs;
 mod ping;

@@ -101,6 +101,10 @@ marks! {
     AGENT_LABELS = "skep.io/agent-labels", Annotation, &["Node"], Json, Skep, [Servers];
     /// `external` if its agent expects a cloud controller manager.
     CLOUD_PROVIDER = "skep.io/cloud-provider", Annotation, &["Node"], Text, Skep, [Servers];
+    /// The latest generation of its agent's data directory, by which older copies of that are refused.
+    GENERATION = "skep.io/generation", Annotation, &["Node"], Text, Skep, [Servers, Commands];
+    /// While this equals its generation, the next machine that connects is taken for the node. `skep node accept` sets it.
+    ACCEPTED_GENERATION = "skep.io/accepted-generation", Annotation, &["Node"], Text, Administrator, [Servers];
     /// The server that its agent talks to.
     SERVER = "skep.io/server", Annotation, &["Node"], Name, Skep, [Servers];
     /// The server in the same process, with which it is upgraded.

@@ -1,11 +1,11 @@
-//! `skep node`: lists nodes, removes them from the cluster, and gives up the pods of lost ones.
+//! `skep node`: lists nodes, removes them from the cluster, gives up the pods of lost ones, and accepts refused machines.
 
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
-use skep_api::Node;
-use skep_client::{Context, reads};
+use skep_api::{Kind, Node, marks};
+use skep_client::{Context, ResourceId, live, reads};
 use skep_grpc::nodes_client::NodesClient;
 use skep_proto::{RemoveNodeRequest, RemoveNodeResponse};
 
@@ -46,6 +46,22 @@ other nodes. That is how a pod of a stateful set gets past a lost node: nobody b
 pods of one name may destroy each other's data. So switch the machine off first, or cut it off from its storage. The node itself stays in \
 the cluster, and takes new pods once it reports again.")]
     Lost(LostArgs),
+    /// Declare that a machine is the node, although it or the servers have gone back to an older disk
+    #[command(long_about = "\
+Declare that the next machine to connect as this node is the original. `skep status` names this command after a machine, or the only \
+server, has gone back to an older disk image. The cluster then goes on with the data that the machine has, and the machine with the pods \
+that the cluster has. Any other copy of the machine is refused from then on: stop it first.")]
+    Accept(AcceptArgs),
+}
+
+#[derive(Args, Debug)]
+struct AcceptArgs {
+    /// Names of the nodes
+    #[arg(required_unless_present = "all")]
+    names: Vec<String>,
+    /// All nodes
+    #[arg(long, conflicts_with = "names")]
+    all: bool,
 }
 
 #[derive(Args, Debug)]
@@ -81,6 +97,13 @@ pub(crate) async fn run(args: NodeArgs, ctx: &Context) -> anyhow::Result<ExitCod
         Action::Lost(args) => {
             for name in &args.names {
                 failures.keep(lost(name, ctx).await);
+            }
+        }
+        Action::Accept(args) => {
+            let nodes = reads::list::<Node>(ctx).await?;
+            let all = nodes.iter().map(|node| &node.metadata.name).filter(|_| args.all);
+            for name in args.names.iter().chain(all) {
+                failures.keep(accept(name, &nodes, ctx).await);
             }
         }
     }
@@ -132,6 +155,18 @@ fn removal_summary(name: &str, response: &RemoveNodeResponse) -> String {
             "there is no node {name}{pods}: a machine that had this name needs a new join token to come back"
         )
     }
+}
+
+async fn accept(name: &str, nodes: &[Node], ctx: &Context) -> anyhow::Result<()> {
+    let Some(node) = nodes.iter().find(|node| node.metadata.name == name) else {
+        anyhow::bail!("there is no node {name}: see `skep get nodes`");
+    };
+    let generation = node.metadata.annotations.get(marks::GENERATION);
+    let patch = json!({"metadata": {"annotations": {marks::ACCEPTED_GENERATION: generation}}});
+    live::merge(ctx, &ResourceId::new(Kind::Node, "", name), "", patch).await?;
+    output::write(&format!(
+        "node {name}: the next machine that connects is taken for it\n"
+    ))
 }
 
 async fn lost(name: &str, ctx: &Context) -> anyhow::Result<()> {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use skep_api::{Time, duration::human};
+use skep_api::{Kind, ObjectKey, Time, duration::human};
 use skep_proto::{Fault, Part};
 
 use super::Findings;
@@ -42,6 +42,26 @@ pub(super) fn judge(
                     .add(Code::WebhookFailing, Subject::Cluster, problem, remedy)
                     .of_part(name)
             }
+            Part::NodeCopy if is_server => {
+                let remedy = format!(
+                    "if it is the original, with the data to go on with: skep node accept {name}; if it is a new one: run `skep reset` there, and join under another name"
+                );
+                findings.add(
+                    Code::NodeCopied,
+                    node(name),
+                    format!("node {name}: {why}"),
+                    remedy,
+                )
+            }
+            Part::State if is_server => {
+                let remedy = "restore a later snapshot, or go on with this state: skep node accept --all";
+                findings.add(
+                    Code::StateOutdated,
+                    node(name),
+                    format!("node {name}: {why}"),
+                    remedy,
+                )
+            }
             _ => {
                 let (code, part, remedy) = explain(fault, machine);
                 let problem = match why.as_str() {
@@ -53,6 +73,10 @@ pub(super) fn judge(
         };
         finding.began(Some(before(now, lasted)));
     }
+}
+
+fn node(name: &str) -> Subject<'static> {
+    Subject::Object(Kind::Node, ObjectKey::cluster(name))
 }
 
 /// The code, the part's name in a sentence, and the remedy. A remedy quotes nothing from the evidence: a node writes that.
@@ -117,7 +141,7 @@ fn explain(fault: &Fault, machine: &str) -> (Code, String, String) {
             "its log".into(),
             format!("free some space on {machine}: the server then goes on by itself"),
         ),
-        Part::Task | Part::Webhook | Part::Receiver | Part::Unspecified => (
+        Part::Task | Part::Webhook | Part::Receiver | Part::NodeCopy | Part::State | Part::Unspecified => (
             Code::TaskFailing,
             format!("`{name}`"),
             format!("delete the pod of a driver or plug-in; for a loop of skep, restart it, and {log}"),

@@ -3,6 +3,8 @@
 mod addresses;
 mod assignments;
 mod changes;
+mod copies;
+mod generation;
 mod greeting;
 mod labels;
 mod limits;
@@ -11,11 +13,13 @@ mod references;
 mod register;
 mod session;
 mod tunnels;
+mod updates;
 mod volumes;
 mod wakes;
 
 use std::sync::Arc;
 
+pub(crate) use copies::Refusals;
 pub(crate) use greeting::{Greeting, refresh_greeting};
 pub(crate) use session::converse;
 pub(crate) use wakes::{Wakes, wake_sessions};
@@ -43,4 +47,5 @@ pub(crate) struct Sessions {
     pub alerts: Arc<Alerts>,
     pub greeting: Greeting,
     pub wakes: Wakes,
+    pub refusals: Refusals,
 }

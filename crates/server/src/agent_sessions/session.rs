@@ -3,59 +3,52 @@
 use std::{sync::Arc, time::Duration};
 
 use futures::{StreamExt, stream::FuturesOrdered};
-use skep_api::{Kind, Node, NodeAddressType, convert, tunnels::Tunnels};
-use skep_controllers::{EventNote, heartbeat, is_taken_for_lost};
+use skep_api::{Node, NodeAddressType, convert, tunnels::Tunnels};
+use skep_controllers::{EventNote, is_taken_for_lost};
 use skep_pki::Certificate;
 use skep_proto::{
-    Ack, AgentMessage, ServerMessage, TellAgain, agent_message::Message as Up, server_message::Message,
+    AgentMessage, GenerationRecorded, ServerMessage, TellAgain, agent_message::Message as Up,
+    server_message::Message,
 };
 use skep_state::{Change, State};
-use tokio::{
-    sync::{mpsc, oneshot, watch},
-    time::Instant,
-};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
 
 use super::{
     addresses,
-    assignments::Assignments,
     changes::{note, pod_change},
+    copies,
+    generation::Record,
     limits,
     node_status::status_merge,
     register::{node_in, register, reported_node},
     tunnels,
+    updates::{send, send_updates},
     volumes::volume_change,
-    wakes::{Dirty, Subscriber},
 };
 use crate::{
     agent_registry::{
-        self, Agents, Resend, SERVER_ANNOTATION, Writes,
-        registry::{Down, LastContact, Registration, SessionConflict},
+        self, Resend, SERVER_ANNOTATION, Writes,
+        registry::{Down, LastContact, Registration},
     },
     agent_sessions::Sessions,
     alerts,
-    authorize::{Authorizer, audit_delivery, check_own_node},
+    authorize::check_own_node,
     failure::Failure,
     join,
-    network::{Follower, Subscription, subscribe},
+    network::{Follower, subscribe},
     usage,
 };
 
 /// Timeout for the `Hello` of a new session.
 const HELLO_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A heartbeat may be so late.
-const HEARTBEAT_LATE: Duration = Duration::from_secs(2);
-
 /// Messages from one agent that are not on the log yet; beyond that the session stops reading.
 const IN_FLIGHT_MAX: usize = 64;
 
 /// Messages to one agent that may wait.
 const WAITING_MAX: usize = 8;
-
-/// Acknowledgements of one session are so far apart: one of them speaks for all messages before it.
-const ACKS_APART: Duration = Duration::from_secs(1);
 
 /// Begins a session: registers the node, which must be the one of the caller's certificate, then lets the conversation run
 /// by itself.
@@ -76,11 +69,17 @@ pub(crate) async fn converse(
     let mut node = reported_node(&hello)?;
     let identity = caller.as_ref().and_then(|caller| caller.identity.as_ref());
     check_own_node(identity, &node.metadata.name)?;
-    if let Some(caller) = &caller {
-        // Before anybody takes the node for alive because another machine has its name.
-        join::check_own(&sessions.replica.read(false).await?, &node.metadata.name, caller)?;
+    // Before anybody takes the node for alive because another machine has its name.
+    let generation = {
+        let state = sessions.replica.read(false).await?;
+        if let Some(caller) = &caller {
+            join::check_own(&state, &node.metadata.name, caller)?;
+        }
+        copies::admit(&sessions, &state, &hello, &node)?
+    };
+    if let Some(generation) = &generation {
+        generation.annotate(&mut node);
     }
-    check_not_duplicate(&sessions.agents, &node)?;
     sessions.agents.record_heartbeat(&node.metadata.name);
     if sessions.membership.peers.is_some() {
         // The leader must not mark the node as lost again before the next regular heartbeat; and a server that
@@ -114,29 +113,11 @@ pub(crate) async fn converse(
         sends_evidence: false,
         checked_address: None,
         resend: Resend::default(),
+        generation,
+        confirmed_token: None,
     };
     tokio::spawn(session.run(up, registration));
     Ok(ReceiverStream::new(messages))
-}
-
-/// Refuses a copy of a running machine: it has the same certificate.
-fn check_not_duplicate(agents: &Agents, node: &Node) -> Result<(), Status> {
-    let grace = heartbeat(agents.replica.view().count(Kind::Node)) + HEARTBEAT_LATE;
-    let name = &node.metadata.name;
-    let taken = agents
-        .sessions
-        .check_takeover(name, &node.status.node_info.boot_id, grace);
-    taken.map_err(|taken| match taken {
-        SessionConflict::Alive => Failure::BadRequest(format!(
-            "node {name} is connected from another machine, of which this one may be a copy: remove this agent's data directory and join \
-             under another --node-name"
-        )),
-        SessionConflict::Silent => Failure::Unavailable(format!(
-            "node {name} was connected a moment ago, before it was started again or from another machine: this is known within \
-             {grace:?}"
-        )),
-    })?;
-    Ok(())
 }
 
 struct Session {
@@ -152,6 +133,10 @@ struct Session {
     /// The node's address when it was last compared with those of other nodes.
     checked_address: Option<String>,
     resend: Resend,
+    /// The latest that the agent has presented; `None` for an agent of 1.0.0.
+    generation: Option<Record>,
+    /// Of the last generation that the agent was told to be on the log.
+    confirmed_token: Option<u64>,
 }
 
 impl Session {
@@ -204,6 +189,7 @@ impl Session {
                     let ended = |_| Failure::Unavailable("the server is shutting down".to_owned());
                     written.map_err(ended).flatten()?;
                     acks.send_modify(|count| *count += 1);
+                    self.confirm_generation().await?;
                 }
             }
         }
@@ -256,6 +242,9 @@ impl Session {
                 writes = self.heartbeat(&state).await?;
             }
             Some(Up::Heartbeat(heartbeat)) => {
+                if let (Some(own), Some(held)) = (&mut self.generation, &heartbeat.generation) {
+                    *own = own.advanced(held);
+                }
                 self.sends_evidence = heartbeat.evidence.is_some();
                 usage::take_evidence(&self.sessions.usage, &self.node.metadata.name, heartbeat.evidence);
                 writes = self.heartbeat(&state).await?;
@@ -301,6 +290,33 @@ impl Session {
             .await)
     }
 
+    /// Tells the agent once that its generation is on the log.
+    async fn confirm_generation(&mut self) -> Result<(), Status> {
+        let own = self.generation.as_ref();
+        let Some(own) = own.filter(|own| Some(own.token) != self.confirmed_token) else {
+            return Ok(());
+        };
+        let key = self.node.metadata.key();
+        if self
+            .sessions
+            .replica
+            .view()
+            .get(&key)
+            .and_then(Record::of)
+            .as_ref()
+            != Some(own)
+        {
+            return Ok(());
+        }
+        let Record { token, number, .. } = *own;
+        self.confirmed_token = Some(token);
+        send(
+            &self.down,
+            Message::GenerationRecorded(GenerationRecorded { token, number }),
+        )
+        .await
+    }
+
     fn check_address(&mut self, state: &State) -> Vec<EventNote> {
         let address = addresses::address(&self.node, NodeAddressType::InternalIP);
         if address == self.checked_address.as_deref() {
@@ -344,155 +360,27 @@ impl Session {
         let stored = state.get::<Node>(&key).ok_or_else(|| {
             Failure::Unavailable(format!("node \"{}\" was deleted: register again", key.name))
         })?;
+        let mut changed = tunnels::change(stored, &self.node);
+        let recorded = Record::of(stored);
+        if let Some(own) = self
+            .generation
+            .as_ref()
+            .filter(|own| recorded.as_ref() != Some(own))
+        {
+            if recorded.is_some_and(|recorded| own.is_superseded_by(&recorded)) {
+                let why = format!(
+                    "a copy of node \"{}\" has connected from another machine",
+                    key.name
+                );
+                return Err(Failure::Unavailable(why));
+            }
+            own.annotate(changed.get_or_insert_with(|| stored.clone()));
+        }
         Ok(Writes {
             // After a conflict, the next heartbeat writes it.
-            changes: Vec::from_iter(tunnels::change(stored, &self.node).map(Change::update)),
+            changes: Vec::from_iter(changed.map(Change::update)),
             merges: Vec::from_iter(status_merge(state, &self.node)),
             notes: Vec::new(),
         })
-    }
-}
-
-/// Sends assignments and acknowledgements, at the pace at which the agent takes them.
-async fn send_updates(
-    sessions: &Sessions,
-    node: &str,
-    down: &Down,
-    acked: watch::Receiver<u64>,
-    mut network: Option<Subscription>,
-) -> Result<(), Status> {
-    sessions.greeting.refresh(&sessions.membership);
-    let mut greeting = sessions.greeting.subscribe();
-    let welcome = greeting.borrow_and_update().clone();
-    send(down, Message::Welcome((*welcome).clone())).await?;
-    // Before the first pod starts, the agent knows who may talk to it.
-    for part in network.as_mut().map(Subscription::snapshot).unwrap_or_default() {
-        send(down, Message::Network(part)).await?;
-    }
-    let mut subscriber = sessions.wakes.enter(node);
-    let mut assignments = Assignments::new(node);
-    let mut acks = Acks::new(acked);
-    bring_up_to_date(
-        &sessions.authorizer,
-        node,
-        &mut assignments,
-        &mut subscriber,
-        &mut acks,
-        down,
-    )
-    .await?;
-    loop {
-        tokio::select! {
-            () = subscriber.woken() => {
-                bring_up_to_date(&sessions.authorizer, node, &mut assignments, &mut subscriber, &mut acks, down).await?;
-            }
-            Ok(()) = greeting.changed() => {
-                let welcome = greeting.borrow_and_update().clone();
-                send(down, Message::Welcome((*welcome).clone())).await?;
-            }
-            message = next(&mut network) => send(down, message).await?,
-            Ok(messages) = acks.due() => send(down, Message::Ack(Ack { messages })).await?,
-        }
-    }
-}
-
-async fn next(network: &mut Option<Subscription>) -> Message {
-    match network {
-        Some(network) => network.next().await,
-        None => std::future::pending().await,
-    }
-}
-
-/// Acknowledges the agent's messages once they are committed.
-struct Acks {
-    acked: watch::Receiver<u64>,
-    next_at: Instant,
-}
-
-impl Acks {
-    fn new(acked: watch::Receiver<u64>) -> Self {
-        Self {
-            acked,
-            next_at: Instant::now(),
-        }
-    }
-
-    /// The count of committed messages, to piggyback on an outgoing message; 0 if it is unchanged.
-    fn piggyback(&mut self) -> u64 {
-        if !self.acked.has_changed().unwrap_or(false) {
-            return 0;
-        }
-        self.mark_sent()
-    }
-
-    /// The count of committed messages, once it has changed and no outgoing message has carried it in time.
-    async fn due(&mut self) -> Result<u64, watch::error::RecvError> {
-        tokio::time::sleep_until(self.next_at).await;
-        self.acked.changed().await?;
-        Ok(self.mark_sent())
-    }
-
-    fn mark_sent(&mut self) -> u64 {
-        self.next_at = Instant::now() + ACKS_APART;
-        *self.acked.borrow_and_update()
-    }
-}
-
-/// Sends the agent its assignments, if they have changed.
-async fn bring_up_to_date(
-    authorizer: &Authorizer,
-    node: &str,
-    assignments: &mut Assignments,
-    subscriber: &mut Subscriber,
-    acks: &mut Acks,
-    down: &Down,
-) -> Result<(), Status> {
-    let mut dirty = subscriber.dirty();
-    while !dirty.is_none() {
-        let message = assignments.next(&authorizer.replica.view(), dirty);
-        if let Some(mut message) = message {
-            message.acknowledged = acks.piggyback();
-            audit_delivery(authorizer, node, &message);
-            send(down, Message::Assignments(message)).await?;
-        }
-        let named = assignments.take_named();
-        dirty = named.map_or_else(Dirty::none, |named| subscriber.listen_for(named));
-    }
-    Ok(())
-}
-
-async fn send(down: &Down, message: Message) -> Result<(), Status> {
-    let gone = |_| Status::cancelled("the agent is gone");
-    down.send(Ok(ServerMessage {
-        message: Some(message),
-    }))
-    .await
-    .map_err(gone)
-}
-
-#[cfg(test)]
-mod tests {
-    use futures::FutureExt;
-
-    use super::*;
-
-    #[tokio::test(start_paused = true)]
-    async fn what_goes_along_is_not_acknowledged_again() {
-        let (count, acked) = watch::channel(0);
-        let mut acks = Acks::new(acked);
-        assert_eq!(acks.piggyback(), 0, "nothing is on the log yet");
-        count.send_replace(2);
-        assert_eq!(acks.piggyback(), 2);
-        assert_eq!(acks.piggyback(), 0);
-        assert!(tokio::time::timeout(ACKS_APART * 3, acks.due()).await.is_err());
-        count.send_replace(3);
-        assert_eq!(
-            acks.due().await.unwrap(),
-            3,
-            "nothing came for it to go along with"
-        );
-        count.send_replace(4);
-        assert!(acks.due().now_or_never().is_none(), "another one is too soon");
-        assert_eq!(acks.due().await.unwrap(), 4);
     }
 }

@@ -118,6 +118,7 @@ impl Handles {
                 alerts,
                 greeting: Greeting::default(),
                 wakes: Wakes::default(),
+                refusals: crate::agent_sessions::Refusals::default(),
             }),
             upgrader: Arc::new(Upgrader {
                 replica: replica.clone(),

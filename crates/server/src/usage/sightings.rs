@@ -83,6 +83,10 @@ impl Sightings {
         self.servers.locked().get(name).map(Received::sighting)
     }
 
+    pub(crate) fn of_node(&self, name: &str) -> Option<Sighting> {
+        self.nodes.locked().get(name).map(Received::sighting)
+    }
+
     /// The other servers that can notify and are heard, each with its record of what the receivers know.
     pub(crate) fn notifiers(&self) -> BTreeMap<String, Vec<u8>> {
         let servers = self.servers.locked();

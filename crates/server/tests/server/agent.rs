@@ -78,6 +78,7 @@ impl Agent {
             node: convert::struct_from_value(node),
             network: behaviour == Behaviour::Networks,
             server_name: String::new(),
+            generation: None,
         };
         up.send(AgentMessage {
             message: Some(Up::Hello(hello)),
@@ -180,7 +181,7 @@ async fn listen(
             Some(Down::NetworkSettled(settled)) => {
                 recorder.send_modify(|seen| seen.settled = settled.revision);
             }
-            Some(Down::Welcome(_)) | None => {}
+            Some(Down::Welcome(_) | Down::GenerationRecorded(_)) | None => {}
         }
     }
     Ok(())

@@ -1,6 +1,7 @@
 //! A name is not the thing: late and swapped disks, old images, and restores that find other data under the old names.
 
 mod disks;
+mod nodes;
 mod restores;
 mod series;
 

@@ -106,6 +106,53 @@ impl Life {
         }
     }
 
+    /// A node with data starts from an image that lacks a row, and then from its own disk again. An image of the only server would
+    /// hold the whole cluster, which only its backups can notice.
+    pub(super) fn revert(&mut self, step: Step) {
+        let servers = self.machines.values().filter(|machine| machine.is_server).count();
+        let with_data = self.apps.values().map(|app| app.machine);
+        let is_spare =
+            |number: &u8| *number != self.workstation() && (servers > 2 || !self.machines[number].is_server);
+        if self.installed != Installed::UnderTest || !self.is_healthy() {
+            return;
+        }
+        let Some(number) = pick(with_data.filter(is_spare), step.choices[0]) else {
+            return;
+        };
+        self.restart_after(number, "rm -rf image; cp -a /var/lib/skep/agent image");
+        self.site.until(number, "read -r _ old _ <image/node.generation; read -r _ _ _ recorded </var/lib/skep/agent/node.generation; [ $recorded -gt $old ]");
+        self.check();
+        self.restart_after(
+            number,
+            "mv /var/lib/skep/agent latest; mv image /var/lib/skep/agent",
+        );
+        let is_noticed = self
+            .within(&format!("skep status | grep 'skep node accept m{number}'"))
+            .is_some();
+        self.site
+            .until(number, "grep -E 'are not started|established' skep.log");
+        let running = self.site.ok(number, "docker ps --format '{{.Names}}'");
+        if !is_noticed || !running.is_empty() {
+            self.violate(
+                Promise::OneHistory,
+                format!("m{number} runs from an old image: {running}"),
+            );
+        }
+        self.restart_after(
+            number,
+            "rm -rf /var/lib/skep/agent; mv latest /var/lib/skep/agent",
+        );
+    }
+
+    fn restart_after(&mut self, number: u8, commands: &str) {
+        self.site.cut_power(number);
+        self.site.boot(number);
+        self.site.ok(number, SERVE_GIT);
+        self.site.ok(number, &format!("{commands}; : >skep.log; rm -f /run/ended; setsid sh -c 'echo $$ >/run/shell.pid; skep up; touch /run/ended' >>skep.log 2>&1 &"));
+        self.site
+            .until(number, "grep -q 'session with the server' skep.log");
+    }
+
     /// Removes a dead machine, and restores what it had.
     pub(super) fn remove_dead(&mut self, step: Step) {
         let dead = self.machines.iter().filter(|(_, machine)| !machine.is_alive);

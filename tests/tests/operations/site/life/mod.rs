@@ -96,6 +96,29 @@ fn a_root_keeps_its_rows_through_renames_failures_and_restores() {
     assert!(violations.is_empty(), "{script}\n{violations:#?}");
 }
 
+#[test]
+#[ignore = "a slice of the soak"]
+fn rows_have_one_history_although_a_node_starts_from_an_old_image() {
+    use Operation as Op;
+    let steps = [
+        (Op::AddNode, 0),
+        (Op::Install, 0),
+        (Op::Revert, 0),
+        (Op::Move, 1),
+        (Op::Revert, 0),
+        (Op::BackUp, 0),
+    ];
+    let (violations, script) = live(&steps.map(|(operation, choice)| Step {
+        operation,
+        choices: [0, choice],
+        killed_after: None,
+    }));
+    assert!(
+        violations.is_empty() && script.contains("mv image"),
+        "{script}\n{violations:#?}"
+    );
+}
+
 /// Begins with the program that `SKEP_RELEASED` names, if any.
 #[test]
 fn recent_kinds_and_fields_outlast_upgrades_drains_and_restores() {

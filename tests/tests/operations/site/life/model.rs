@@ -80,6 +80,8 @@ pub(super) enum Promise {
     /// A documented command works on a site where nothing is wrong.
     CommandsWork,
     RowsStay,
+    /// No row is written to two histories unnoticed.
+    OneHistory,
     GoodBackupsRestore,
     MajorityTakesWrites,
     TroubleIsNotGreen,

@@ -47,10 +47,12 @@ pub(super) enum Operation {
     Upgrade,
     /// A cell of the matrix.
     Fail,
+    /// A machine starts from an older image, until its user notices.
+    Revert,
 }
 
 impl Operation {
-    pub(super) const WEIGHTS: [(Self, usize); 28] = [
+    pub(super) const WEIGHTS: [(Self, usize); 29] = [
         (Self::Install, 3),
         (Self::Update, 4),
         (Self::BreakAndRollBack, 2),
@@ -79,6 +81,7 @@ impl Operation {
         (Self::InstallRecentApi, 2),
         (Self::Upgrade, 1),
         (Self::Fail, 3),
+        (Self::Revert, 3),
     ];
 
     fn fits(self, app: &App) -> bool {
@@ -113,6 +116,7 @@ impl Life {
                 self.change_machine(step);
             }
             Op::Fail => self.fail_part(step),
+            Op::Revert => self.revert(step),
             Op::RemoveDead => self.remove_dead(step),
             operation => {
                 let names = self

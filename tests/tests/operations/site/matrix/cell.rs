@@ -39,6 +39,10 @@ pub(crate) enum Way {
     Late,
     /// Another disk is mounted in its place.
     Swapped,
+    /// Has the agent's records of an earlier time.
+    Old,
+    /// A copy runs on another machine.
+    Cloned,
     /// Sends, and receives nothing.
     Deaf,
     Flapping,
@@ -61,7 +65,8 @@ impl Cell {
     pub(crate) fn all() -> impl Iterator<Item = Self> {
         use Way::*;
         let ways = [
-            Dead, Hung, Slow, Full, NoInodes, ReadOnly, Late, Swapped, Deaf, Flapping, Narrow, Ahead, Behind,
+            Dead, Hung, Slow, Full, NoInodes, ReadOnly, Late, Swapped, Old, Cloned, Deaf, Flapping, Narrow,
+            Ahead, Behind,
         ];
         let cells = Part::all().flat_map(move |part| ways.map(|way| Self(part, way)));
         cells.filter(|cell| cell.fault().is_some())
@@ -98,6 +103,7 @@ impl Cell {
             Self(Part::Skep, _) | Self(Part::DataDisk, Way::Late | Way::Swapped) => {
                 &["NodeSilent", "ServerUnreachable"]
             }
+            Self(_, Way::Old | Way::Cloned) => &["NodeCopied"],
             Self(Part::ClassDisk | Part::PathDisk, Way::Late | Way::Swapped) => &["DataMisplaced"],
             Self(Part::Netd, _) => &["DnsFailing"],
             Self(Part::Proxy, _) => &["ProxyFailing"],
@@ -178,6 +184,32 @@ fn disk_fault(part: Part, way: Way, disk: &str) -> Option<Fault> {
         Way::Swapped => Fault::new(
             format!("mount -t tmpfs none {disk}; {restart}"),
             format!("umount {disk}"),
+        ),
+        Way::Old if part == Part::DataDisk => {
+            let records = format!("-C {disk}/agent node.generation checkpoint");
+            let restart = |between: String| {
+                format!(
+                    "pkill -9 -f '^[^ ]*skep up'; while pgrep -f '^[^ ]*skep up'; do sleep 0.1; done\n{between}\n{}\n",
+                    Part::Skep.restart()
+                )
+            };
+            let put = |archive| format!("rm -r {disk}/agent/checkpoint; tar xf {archive} -C {disk}/agent");
+            let has_advanced = format!(
+                "read -r _ old _ < <(tar xOf old.tar node.generation); for _ in $(seq 60); do read -r _ _ _ new <{disk}/agent/node.generation; [ $new -le $old ] || break; sleep 1; done\n"
+            );
+            let begin = [
+                restart(format!("tar cf old.tar {records}")),
+                has_advanced,
+                restart(format!("tar cf latest.tar {records}; {}", put("old.tar"))),
+            ];
+            Fault::new(begin.concat(), restart(put("latest.tar")))
+        }
+        // The machines share a kernel, and so its boot id.
+        Way::Cloned if part == Part::DataDisk => Fault::new(
+            format!(
+                "cp -aT /mnt/image {disk}; cat /proc/sys/kernel/random/uuid >/run/boot_id; mount --bind /run/boot_id /proc/sys/kernel/random/boot_id; setsid skep up >>skep.log 2>&1 &"
+            ),
+            "pkill -9 -f '^[^ ]*skep up' || true",
         ),
         Way::Hung => Fault::new(format!("fsfreeze -f {disk}"), format!("fsfreeze -u {disk}")),
         Way::Full => Fault::new(format!("cat /dev/zero >{disk}/filler || true"), remove),

@@ -8,11 +8,14 @@ use super::{
         notifications::{heard, start_receiver},
         schedule,
     },
-    cell::{Cell, Part},
+    cell::{Cell, Part, Way},
     outside::Service,
 };
 
 const BACK_UP: &str = "timeout 40 skep backup now nightly";
+
+/// The machine on which a copy of the victim starts.
+const CLONE: u8 = 4;
 
 /// One machine; a server and a node; or three servers.
 #[derive(Clone, Copy, Debug)]
@@ -68,6 +71,13 @@ impl Shop {
             assert!(site.up(machine, &format!("env $(cat variables) {}", line.trim())));
             site.until(1, &format!("skep get node m{machine} | grep -w Ready"));
         }
+        if cells.iter().any(|cell| cell.1 == Way::Cloned) {
+            site.boot(CLONE);
+            site.until(
+                layout.victim,
+                "rm -rf /mnt/image; cp -ax /var/lib/skep /mnt/image",
+            );
+        }
         let manifest = include_str!("shop.yaml")
             .replace("IMAGE", SLEEPER)
             .replace("VICTIM", &format!("m{}", layout.victim));
@@ -100,6 +110,8 @@ impl Shop {
     pub(super) fn run(&self, cell: Cell, commands: &str) -> Outcome {
         let machine = if cell.0 == Part::RepositoryDisk {
             1
+        } else if cell.1 == Way::Cloned {
+            CLONE
         } else {
             self.layout.victim
         };
