@@ -6,8 +6,8 @@ use futures::{Stream, TryStreamExt, stream};
 use skep_agent_storage::{self as storage, Compression, Form, Listing, Piece, Source, StorageError, Upload};
 use skep_api::{FromValue, PersistentVolume, convert};
 use skep_proto::{
-    ArchiveForm, LISTING_BYTES_MAX, Opened, VolumeOperation, VolumeTask, tunnel_down::Message as Down,
-    tunnel_up::Message as Up,
+    ArchiveForm, LISTING_BYTES_MAX, Opened, VolumeOperation, VolumeTask, VolumeUsage,
+    tunnel_down::Message as Down, tunnel_up::Message as Up,
 };
 use tokio::sync::mpsc;
 
@@ -16,6 +16,9 @@ use crate::streams::Refusal;
 
 pub(super) async fn serve(tunnel: &mut Tunnel, task: VolumeTask) -> Result<(), Refusal> {
     let done = match task.operation() {
+        VolumeOperation::Inspect if !task.engine_volumes.is_empty() => {
+            return find_in_engine(tunnel, task.engine_volumes).await;
+        }
         VolumeOperation::Usage | VolumeOperation::Inspect => usage(tunnel, &task).await,
         VolumeOperation::Backup | VolumeOperation::BackupTogether => back_up(tunnel, task).await,
         VolumeOperation::Restore | VolumeOperation::RestoreInPlace => Box::pin(restore(tunnel, &task)).await,
@@ -28,6 +31,29 @@ pub(super) async fn serve(tunnel: &mut Tunnel, task: VolumeTask) -> Result<(), R
         };
         Refusal::new(reason, error.to_string())
     })?;
+    tunnel.send(Up::ExitCode(0)).await;
+    Ok(())
+}
+
+async fn find_in_engine(tunnel: &mut Tunnel, names: Vec<String>) -> Result<(), Refusal> {
+    let Some(engine) = tunnel.handles.runtime.storage() else {
+        return Err(Refusal::new("BadRequest", "this engine has no volumes"));
+    };
+    let mut found = VolumeUsage::default();
+    // The name becomes a part of the engine's URL.
+    let is_name = |name: &String| {
+        name.starts_with(|one: char| one.is_ascii_alphanumeric())
+            && name
+                .chars()
+                .all(|one| one.is_ascii_alphanumeric() || "_.-".contains(one))
+    };
+    for name in names.into_iter().filter(is_name) {
+        let exists = engine.has_volume(&name).await;
+        if exists.map_err(|error| Refusal::engine(&error))? {
+            found.engine_volumes.push(name);
+        }
+    }
+    tunnel.send(Up::Usage(found)).await;
     tunnel.send(Up::ExitCode(0)).await;
     Ok(())
 }

@@ -43,6 +43,11 @@ impl Survey {
             return Ok(());
         }
         self.check_volumes(ctx, wanted)?;
+        for volume in self.superseded.iter().filter(|_| options.adopt) {
+            ctx.warn(format_args!(
+                "the Docker volume {volume} is not taken over: the stack has data of its own. To give that up, run `skep stack rm --volumes` first"
+            ));
+        }
         let started_in = self.former.iter().find_map(|former| former.directory.as_ref());
         if let (Some(other), Directory::On { path, .. }) = (started_in, &self.site.directory)
             && other != path

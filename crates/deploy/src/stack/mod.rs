@@ -12,6 +12,7 @@ mod former;
 mod images;
 mod ingresses;
 pub mod inventory;
+mod left_volumes;
 mod local_images;
 mod local_node;
 mod one_off;

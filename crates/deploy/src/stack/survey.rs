@@ -15,6 +15,7 @@ use super::{
     Scope, docker,
     former::{self, Former},
     inventory::{self, Item, WORKLOADS},
+    left_volumes,
     local_images::warn_of_local_images,
     local_node::{is_this_machine, settled_nodes, visible_nodes},
     restricted, surroundings,
@@ -31,6 +32,8 @@ pub struct Survey {
     pub(super) former: Vec<Former>,
     /// The workloads that keep the pods of an earlier version.
     pub(super) earlier: Vec<Item>,
+    /// The volumes of Compose on this machine, in whose place the stack has data of its own.
+    pub(super) superseded: Vec<String>,
     /// True if the stack has pods.
     pub(super) is_deployed: bool,
 }
@@ -130,11 +133,16 @@ impl Survey {
             site,
             scope: Scope::default(),
             former: Vec::new(),
+            superseded: Vec::new(),
             earlier: workloads.into_iter().filter(is_earlier).collect(),
             is_deployed: !pods.is_empty(),
         };
         if survey.site.node.is_some() {
             survey.query_engine(ctx, stack, project, nodes).await?;
+            survey.superseded = left_volumes::superseded(project, &survey.site);
+        }
+        if !survey.is_deployed {
+            left_volumes::warn_of_other_nodes(ctx, project, &survey.site, nodes).await;
         }
         Ok(survey)
     }

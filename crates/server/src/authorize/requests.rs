@@ -67,7 +67,9 @@ pub(crate) fn of_stream(first: &Input) -> Option<Vec<Attributes>> {
             // These reach the files of a node, or claims of other namespaces.
             let everything = || Some(vec![Attributes::resource("*", "*", "*")]);
             let (verb, subresource) = match start.operation() {
-                _ if !start.path.is_empty() || start.existing != 0 => return everything(),
+                _ if !start.path.is_empty() || !start.engine_volumes.is_empty() || start.existing != 0 => {
+                    return everything();
+                }
                 VolumeOperation::BackupTogether | VolumeOperation::RestoreInPlace => return everything(),
                 VolumeOperation::Usage | VolumeOperation::Inspect => ("get", ""),
                 VolumeOperation::Backup => ("get", "data"),

@@ -12,6 +12,8 @@ use skep_state::State;
 use super::Target;
 use crate::failure::Failure;
 
+const ENGINE_VOLUMES_MAX: usize = 1000;
+
 pub(super) fn task(state: &State, start: &VolumeStart) -> Result<(Target, Purpose), Failure> {
     use VolumeOperation::{Backup, BackupTogether, Inspect, Restore, RestoreInPlace};
     let operation = start.operation();
@@ -71,6 +73,15 @@ fn of_source(state: &State, start: &VolumeStart) -> Result<(String, VolumeTask),
         path: start.path.clone(),
         ..VolumeTask::default()
     };
+    if !start.engine_volumes.is_empty() {
+        if start.operation() != VolumeOperation::Inspect || start.engine_volumes.len() > ENGINE_VOLUMES_MAX {
+            return Err(Failure::BadRequest(format!(
+                "engine_volumes: only an inspection takes them, and at most {ENGINE_VOLUMES_MAX}"
+            )));
+        }
+        task.engine_volumes.clone_from(&start.engine_volumes);
+        return Ok((start.node.clone(), task));
+    }
     if start.path.is_empty() {
         let (node, volume) = of_claim(state, start)?;
         task.volume = Struct::of(volume).ok();

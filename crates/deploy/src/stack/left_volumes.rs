@@ -1,0 +1,79 @@
+//! Names the Docker volumes that Compose has left for a project, where a deployment does not take them over.
+
+use std::time::Duration;
+
+use futures::{StreamExt, stream};
+use skep_api::{Node, stack::member_name};
+use skep_client::{
+    Context,
+    stream::{PodStream, next},
+};
+use skep_deploy_compose::{Project, Site};
+use skep_proto::{VolumeOperation, VolumeStart, exec_input::Input, exec_output::Output};
+
+/// For all nodes together: one that hangs must not hold up a deployment.
+const TIMEOUT: Duration = Duration::from_secs(5);
+const NODES_AT_ONCE: usize = 32;
+
+/// Asks the other nodes for the volumes that are about to begin empty. Only an administrator may, and an agent of 1.0.0 cannot tell.
+pub(super) async fn warn_of_other_nodes(ctx: &Context, project: &Project, site: &Site, nodes: &[Node]) {
+    let new = volumes(project)
+        .filter(|(claim, name)| !site.claims.contains_key(claim) && !site.volumes.contains(name));
+    let names = Vec::from_iter(new.map(|(_, name)| name));
+    if names.is_empty() || site.is_restricted {
+        return;
+    }
+    let others = nodes
+        .iter()
+        .filter(|node| node.is_ready() && site.node.as_ref() != Some(&node.metadata.name));
+    let requests = Vec::from_iter(others.map(|node| find(ctx, &node.metadata.name, &names)));
+    let answers = stream::iter(requests).buffer_unordered(NODES_AT_ONCE);
+    let mut found: Vec<_> = answers.take_until(tokio::time::sleep(TIMEOUT)).collect().await;
+    found.sort();
+    for (node, name) in found.iter().flatten().flatten() {
+        ctx.warn(format_args!(
+            "node {node} has the Docker volume {name}, which is not taken over: the stack begins with an empty one. To go on with its \
+             data, run `skep stack up --adopt` in the project's directory there, before this deployment or after `skep stack rm --volumes`"
+        ));
+    }
+}
+
+/// The volumes on this machine in whose place the stack has data of its own.
+pub(super) fn superseded(project: &Project, site: &Site) -> Vec<String> {
+    let is_superseded = |(claim, name): &(String, String)| {
+        let claim = site.claims.get(claim);
+        site.volumes.contains(name) && claim.is_some_and(|claim| claim.docker_volume.as_ref() != Some(name))
+    };
+    Vec::from_iter(volumes(project).filter(is_superseded).map(|(_, name)| name))
+}
+
+/// The claim of each volume that Compose would create, and its name in the engine.
+fn volumes(project: &Project) -> impl Iterator<Item = (String, String)> {
+    let document = project.document();
+    let declared = document["volumes"].as_object().into_iter().flatten();
+    let own = declared.filter(|(_, volume)| volume["external"] != true);
+    let scoped = own.filter_map(|(key, volume)| {
+        let name = format!("{}_{key}", project.name());
+        // A volume with a name of its own is Docker's on the pod's node.
+        volume["name"]
+            .as_str()
+            .is_none_or(|given| given == name)
+            .then(|| (member_name(key), name))
+    });
+    Vec::from_iter(scoped).into_iter()
+}
+
+async fn find<'a>(ctx: &Context, node: &'a str, names: &[String]) -> Option<Vec<(&'a str, String)>> {
+    let start = VolumeStart {
+        operation: VolumeOperation::Inspect.into(),
+        node: node.to_owned(),
+        engine_volumes: names.to_vec(),
+        ..VolumeStart::default()
+    };
+    let mut stream = PodStream::open(ctx, Input::Volume(start)).await.ok()?;
+    let Output::Usage(usage) = next(&mut stream.answers).await.ok()? else {
+        return None;
+    };
+    let found = names.iter().filter(|name| usage.engine_volumes.contains(name));
+    Some(Vec::from_iter(found.map(|name| (node, name.clone()))))
+}
