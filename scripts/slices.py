@@ -93,6 +93,7 @@ def machines() -> list[Slice]:
     return [
         *(story(f"machine-{name}", f"./dev machine {name}", estimate, "emulator") for name, estimate in minutes.items()),
         story("machine-power-cut", "./dev machine power-cut.cut renamed", 8, "emulator"),
+        story("machine-data-disk", "./dev machine data-disk.cut late-disk.cut old-image", 18, "emulator"),
         story("machine-shutdown", "./dev machine shutdown shutdown shutdown", 10, "emulator"),
         story("machine-crun-register", "./dev machine crun-register", 6, "emulator"),
         story("machine-tpm", "./dev machine tpm-seal tpm-boot tpm-lost", 10, "emulator tpm"),
@@ -103,7 +104,7 @@ def machines() -> list[Slice]:
 
 
 def pairs() -> list[Slice]:
-    commands = {name: f"./dev pair {name}" for name in ("volumes", "last-copy", "shutdown", "speed", "memory", "cable")}
+    commands = {name: f"./dev pair {name}" for name in ("volumes", "last-copy", "rebuilt", "shutdown", "speed", "memory", "cable")}
     commands |= {f"failover-{number}": f"FIRST_ROUND={2 * number - 1} ROUNDS=2 ./dev pair failover" for number in (1, 2, 3)}
     return [story(f"pair-{name}", command, 18, "emulator postgresql") for name, command in commands.items()]
 
