@@ -52,7 +52,7 @@ export function workloadStatus(workload) {
   const failed = ended ?? condition(workload, "Failed", "True") ?? condition(workload, "Progressing", "False");
   if (failed) return { text: "Failed", tone: "bad", why: failed.message };
   if (spec.paused || spec.suspend) return { text: spec.paused ? "Paused" : "Suspended", tone: "idle" };
-  if (kind === "CronJob") return { text: "Scheduled", tone: "good", why: spec.schedule };
+  if (kind === "CronJob") return cronJobStatus(workload);
   if (condition(workload, "Complete", "True")) return { text: "Complete", tone: "idle" };
   if (kind === "Job") return { text: "Running", tone: "good" };
   const { wanted, present, updated, ready } = replicas(workload);
@@ -61,6 +61,16 @@ export function workloadStatus(workload) {
   }
   if (ready < wanted) return ready === 0 ? { text: "Unavailable", tone: "bad" } : { text: "Degraded", tone: "busy" };
   return wanted === 0 ? { text: "No pods", tone: "idle" } : { text: "Available", tone: "good" };
+}
+
+/** @param {Workload} cronJob @returns {Status} */
+function cronJobStatus({ spec, status = {} }) {
+  const { active, lastScheduleTime = "", lastSuccessfulTime = "" } = status;
+  const isRunning = Array.isArray(active) && active.length > 0;
+  // Times in RFC 3339 and UTC sort as text.
+  if (isRunning || lastScheduleTime <= lastSuccessfulTime)
+    return { text: "Scheduled", tone: "good", why: spec.schedule };
+  return { text: "Failed", tone: "bad", why: "Its last run has not succeeded." };
 }
 
 /** @param {Status} status */

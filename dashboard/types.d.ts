@@ -114,7 +114,13 @@ export interface Workload extends ApiObject {
     template?: { spec: PodSpec };
     jobTemplate?: { spec: { template: { spec: PodSpec } } };
   };
-  status?: Partial<Record<Count, number>> & { conditions?: Condition[] };
+  status?: Partial<Record<Count, number>> & {
+    conditions?: Condition[];
+    /** A Job counts its pods, a CronJob lists its Jobs. */
+    active?: number | Reference[];
+    lastScheduleTime?: string;
+    lastSuccessfulTime?: string;
+  };
 }
 
 export interface ClusterEvent extends ApiObject {

@@ -33,6 +33,11 @@ fn the_terminal_interprets_control_sequences() {
     assert_passes(&mut Command::new("node"), "screen.test.js");
 }
 
+#[test]
+fn a_workload_s_status_follows_from_its_object() {
+    assert_passes(&mut Command::new("node"), "status.test.js");
+}
+
 /// A cluster that is yet to start. It and this thread get a network namespace of their own: Chromium aborts requests when an
 /// interface changes, as with other tests' pods.
 fn isolated(engine: Engine) -> Cluster {
