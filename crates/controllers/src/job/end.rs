@@ -236,7 +236,11 @@ pub(super) fn expire(ctx: &Context<'_>, job: &Job, result: &mut Reconciled) {
     let (Some(ttl), Some(ended)) = (ttl, ended) else {
         return;
     };
-    let expires = ctx.clock().expiry(ended.plus(Duration::from_secs(ttl)));
+    let ttl = Duration::from_secs(ttl);
+    let deadline = ended.plus(ttl);
+    // Once the clock has been steady for the whole time to live, that has been seen to pass.
+    let seen = ctx.now.plus(ttl.saturating_sub(ctx.steady_for)).max(deadline);
+    let expires = ctx.clock().expiry(deadline).min(seen);
     if ctx.now < expires {
         return result.again_at(ctx.now, expires);
     }
