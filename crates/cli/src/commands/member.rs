@@ -256,7 +256,8 @@ mod tests {
             member(3, true, false, None),
             member(4, false, false, Some(0)),
         ];
-        assert!(table(&[member(1, true, false, None)]).contains("Stalled"));
+        assert!(table(&[member(1, true, true, Some(0)), member(2, true, false, None)]).contains("Stalled"));
+        assert!(table(&[member(1, true, false, None)]).contains("NoLeader"));
         expect![[r"
             NAME   ID   ADDRESS         ROLE      STATUS        LAG         VERSION   FORMAT
             s1     1    10.0.0.1:7443   leader    Ready                     0.1.0     2

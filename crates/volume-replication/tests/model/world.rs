@@ -199,13 +199,16 @@ impl World {
         if agent.action.is_some() {
             return;
         }
+        let own = agent.record.copy(NODES[node]);
+        let is_new = self.nodes.is_some()
+            && own.is_some_and(|own| own.observed == skep_api::CopyObservation::default());
         let mut observed = Observed {
             device: self.pair.sides[node].device,
             stored: Some(agent.stored),
             can_connect: true,
             is_peer_overdue,
-            // The worst case: files that are not attached count as refused, whether the peer lives or not.
-            is_refused: self.nodes.is_some() && self.pair.sides[node].device.is_none(),
+            // The worst case: the files of a copy that was begun anew count as refused, whether the peer lives or not.
+            is_refused: is_new && self.pair.sides[node].device.is_none(),
             ..Observed::default()
         };
         if let (Some(Bug::RestartedSecondaryTakesOver), Some(device)) = (self.bug, &mut observed.device)

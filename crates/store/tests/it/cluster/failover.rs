@@ -16,13 +16,15 @@ async fn a_leader_that_stops_hands_over_first() {
         let other = servers.store(servers.follower().await);
         let before = other.term().0;
         servers.stop(leader).await;
-        let found = other.leader().map(|found| found.id);
+        // The third server may have voted, and not yet heard the result.
+        let others = (1..=3).filter(|id| *id != leader);
+        let found = Vec::from_iter(others.filter_map(|id| Some(servers.store(id).leader()?.id)));
         assert!(
-            found.is_some_and(|found| found != leader),
+            found.iter().any(|found| *found != leader),
             "another server led before the old leader was gone: {found:?}"
         );
-        assert_eq!(other.term().0, before + 1, "and nobody had to look for one");
         write(&other, &format!("r{round}"), 10).await.unwrap();
+        assert_eq!(other.term().0, before + 1, "and nobody had to look for one");
         servers.run(leader).await;
         servers.settle().await;
     }
