@@ -143,3 +143,47 @@ fn a_new_machine_of_the_same_name_makes_no_backup_before_all_schedules_data_is_b
         "skep backup restore nightly -n plant --path /srv/plant --replace; grep readings plant/rows",
     );
 }
+
+#[test]
+fn a_restored_site_fetches_the_images_of_its_channel_and_takes_the_next_delta() {
+    let mut site = founded();
+    site.boot(2);
+    site.ok(
+        2,
+        "docker tag $IMAGE till/web:1; skep fleet enroll till north >/mnt/password
+        setsid skep fleet serve till --plain-http >serve.log 2>&1 &",
+    );
+    let publish = |site: &skep_tests::Site, number: u8, flags: &str| {
+        let web = "{apiVersion: apps/v1, kind: Deployment, metadata: {name: web}, spec: {selector: {matchLabels: {app: web}},
+          template: {metadata: {labels: {app: web}}, spec: {terminationGracePeriodSeconds: 1,
+            containers: [{name: web, image: 'till/web:1', command: [sleep, '9999'], env: [{name: RELEASE, value: 'NUMBER'}]}]}}}}";
+        site.ok(2, &format!("cat >web.yaml <<END\n{}\nEND
+            skep bundle create -f web.yaml --no-programs -o till-{number}.bundle {flags}; skep fleet publish till till-{number}.bundle
+            cp $(dirname ${{SKEP_CONFIG:-~/.skep/config}})/bundle.pub /mnt", web.replace("NUMBER", &number.to_string())));
+    };
+    let await_release = |site: &skep_tests::Site, number: u8| {
+        site.until(
+            1,
+            &format!("skep exec deployment/web -- sh -c '[ $RELEASE = {number} ]'"),
+        );
+    };
+    publish(&site, 1, "");
+    site.ok(
+        1,
+        &format!("skep create secret generic channel --from-file=/mnt/password
+        skep app add till --channel http://192.168.99.2:7460/till --site north --secret channel --key /mnt/bundle.pub --cluster-admin --interval 5s --timeout 90s
+        {}skep backup now nightly", schedule("")),
+    );
+
+    site.destroy(1);
+    site.boot(1);
+    let advice = site.ok(
+        1,
+        "docker rmi $IMAGE >/dev/null; skep snapshot restore --repository /mnt/backup",
+    );
+    assert!(site.up(1, "skep up --advertise 192.168.99.1"));
+    site.until(1, &advice[advice.find("skep backup restore").unwrap()..]);
+    await_release(&site, 1);
+    publish(&site, 2, "--since till-1.bundle");
+    await_release(&site, 2);
+}
