@@ -115,6 +115,7 @@ impl SimAgent {
         let hello = Hello {
             server_name: String::new(),
             generation: None,
+            process: 0,
             node_name: self.name.clone(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             node: Some(self.node()),

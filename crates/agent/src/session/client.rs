@@ -75,6 +75,7 @@ pub(crate) struct Session {
     handles: Arc<Handles>,
     dialer: Dialer,
     generations: Arc<Generations>,
+    process: u64,
     membership: Option<Arc<Membership>>,
     assignments: mpsc::Sender<Assignments>,
     /// The Node as the agent would register it.
@@ -136,6 +137,7 @@ impl Session {
     ) -> Result<Self, AgentError> {
         let dialer = Dialer::new(&handles.config.server, membership.as_ref())?;
         Ok(Self {
+            process: rand::random(),
             generations: Generations::open(&handles.config.data_dir),
             handles,
             dialer,
@@ -257,6 +259,7 @@ impl Session {
             format: skep_api::format::NEWEST,
             server_name: self.handles.config.server_name.clone(),
             generation,
+            process: self.process,
         };
         AgentMessage {
             message: Some(Up::Hello(hello)),

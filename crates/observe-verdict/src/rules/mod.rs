@@ -42,7 +42,7 @@ pub fn findings_of_node(name: &str, evidence: Evidence, cut_off: Option<(Time, &
     parts::judge(&mut findings, &subject, name, &sighting, now);
     if let Some((since, why)) = cut_off {
         let problem = format!("node {name} has no session with a server: {why}");
-        let remedy = "start or connect a server; the node's pods go on meanwhile";
+        let remedy = "start or connect a server; if one has refused the node, do as it says. Pods that run go on meanwhile";
         findings
             .add(Code::NodeSilent, subject, problem, remedy)
             .began(Some(since));

@@ -43,6 +43,21 @@ pub(super) fn judge(findings: &mut Findings, state: &State, observed: &Observed,
     findings
         .0
         .retain(|finding| finding.code != Code::PeerUnreachable.name() || !gone.contains(&finding.part));
+    // A refused node is silent too, and must not be removed for that.
+    let is_refusal = |code: &str| {
+        [Code::NodeCopied, Code::StateOutdated]
+            .iter()
+            .any(|one| one.name() == code)
+    };
+    let refused = findings.0.iter().filter(|finding| is_refusal(&finding.code));
+    let refused = BTreeSet::from_iter(refused.map(|finding| finding.subject.clone()));
+    let silent = findings
+        .0
+        .iter_mut()
+        .filter(|finding| finding.code == Code::NodeSilent.name());
+    for finding in silent.filter(|finding| refused.contains(&finding.subject)) {
+        "settle its refusal, which is listed above".clone_into(&mut finding.remedy);
+    }
 }
 
 /// True from the start of a shutdown until the node is back. When its lease expires, the reason moves into the message.

@@ -44,7 +44,7 @@ pub(super) fn judge(
             }
             Part::NodeCopy if is_server => {
                 let remedy = format!(
-                    "if it is the original, with the data to go on with: skep node accept {name}; if it is a new one: run `skep reset` there, and join under another name"
+                    "if it is the original, with the data to go on with: skep node accept {name}; if it is a new one: stop skep there, run `skep reset`, and join under another name"
                 );
                 findings.add(
                     Code::NodeCopied,

@@ -23,8 +23,8 @@ pub(crate) struct Registry {
 
 struct Entry {
     number: u64,
-    /// Names the machine's present run: its kernel makes it up at each boot.
-    boot_id: String,
+    /// Names the machine's boot, and the agent's start.
+    run: String,
     last_contact: LastContact,
     /// When another machine first tried to open the node's session.
     contested: Option<Instant>,
@@ -101,7 +101,7 @@ impl Registry {
         }
     }
 
-    /// Checks that a machine may open the node's session. If a machine with another boot id has it, that one gets `grace` to
+    /// Checks that a machine may open the node's session. If a machine in another run has it, that one gets `grace` to
     /// send a message; the new machine has to retry meanwhile.
     ///
     /// # Errors
@@ -109,13 +109,13 @@ impl Registry {
     pub(crate) fn check_takeover(
         &self,
         node: &str,
-        boot_id: &str,
+        run: &str,
         grace: Duration,
     ) -> Result<(), SessionConflict> {
         let mut by_node = self.by_node.locked();
         let other = by_node.get_mut(node).filter(|entry| {
-            let known = !entry.boot_id.is_empty() && !boot_id.is_empty();
-            known && entry.boot_id != boot_id
+            let known = !entry.run.is_empty() && !run.is_empty();
+            known && entry.run != run
         });
         let Some(other) = other else { return Ok(()) };
         let since = *other.contested.get_or_insert_with(Instant::now);
@@ -129,14 +129,14 @@ impl Registry {
     }
 
     /// Registers a session, and cancels an older one of the same node.
-    pub(crate) fn enter(&self, node: &str, boot_id: &str, down: Down) -> Registration {
+    pub(crate) fn enter(&self, node: &str, run: &str, down: Down) -> Registration {
         let [replaced, redirected, removed] = std::array::from_fn(|_| CancellationToken::new());
         let last_contact = LastContact::now();
         let mut by_node = self.by_node.locked();
         let number = by_node.get(node).map_or(0, |older| older.number + 1);
         let entry = Entry {
             number,
-            boot_id: boot_id.to_owned(),
+            run: run.to_owned(),
             last_contact: last_contact.clone(),
             contested: None,
             down,

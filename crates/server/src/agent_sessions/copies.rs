@@ -8,7 +8,7 @@ use std::{
 };
 
 use skep_api::{Kind, Node, NodeAddressType, ObjectKey, marks::ACCEPTED_GENERATION};
-use skep_controllers::heartbeat;
+use skep_controllers::{EventNote, heartbeat};
 use skep_proto::{Hello, Part};
 use skep_state::State;
 use skep_sys::Locked;
@@ -19,7 +19,7 @@ use super::{
     generation::{Known, Outdated, Record},
 };
 use crate::{
-    agent_registry::{SERVER_ANNOTATION, registry::SessionConflict},
+    agent_registry::{SERVER_ANNOTATION, Writes, registry::SessionConflict},
     failure::Failure,
 };
 
@@ -54,9 +54,9 @@ pub(super) fn admit(
     }
     let machine = match addresses::address(node, NodeAddressType::InternalIP).map(str::parse::<IpAddr>) {
         Some(Ok(address)) => format!("the machine at {address}"),
-        _ => "a machine".to_owned(),
+        _ => "the connecting machine".to_owned(),
     };
-    let as_new = "run `skep reset` there, and join under another name";
+    let as_new = "stop skep there, run `skep reset`, and join under another name";
     let refuse = |part, problem: String, remedy: String| {
         let message = format!("node {name}: {problem}. {remedy}");
         // After a reboot, an agent that is refused for good starts no pods: on a copy, they would begin a second history.
@@ -76,7 +76,7 @@ pub(super) fn admit(
         Outdated::Machine => refuse(
             Part::NodeCopy,
             format!("{machine} has an older copy of its disk, and is refused"),
-            format!("If that is the original, with the data to go on with: `skep node accept {name}`. If it is a new one: {as_new}"),
+            format!("If that is the original, with the data to go on with: `skep node accept {name}` on a server. If it is a new one: {as_new}"),
         ),
         Outdated::State => refuse(
             Part::State,
@@ -85,29 +85,42 @@ pub(super) fn admit(
         ),
     })?;
     let grace = heartbeat(state.count(Kind::Node)) + HEARTBEAT_LATE;
-    let boot_id = &node.status.node_info.boot_id;
-    match sessions.agents.sessions.check_takeover(name, boot_id, grace) {
+    match sessions
+        .agents
+        .sessions
+        .check_takeover(name, &run(hello, node), grace)
+    {
         Err(SessionConflict::Alive) => Err(refuse(
             Part::NodeCopy,
             format!("it is connected from another machine, of which {machine} may be a copy"),
             format!("Stop one of the two; to make it a new node, {as_new}"),
         )),
-        Ok(()) if !stored.is_some_and(|stored| is_heard_elsewhere(sessions, stored, boot_id)) => Ok(record),
+        Ok(()) if !stored.is_some_and(|stored| is_heard_elsewhere(sessions, stored, node)) => Ok(record),
         _ => Err(Failure::Unavailable(format!(
             "node {name} was connected a moment ago, before it was started again or from another machine: this is known shortly"
         ))),
     }
 }
 
-/// True if another server has just heard the node, from another boot. That server can tell a reboot from a copy, and is dialled in turn.
-fn is_heard_elsewhere(sessions: &Sessions, stored: &Node, boot_id: &str) -> bool {
+/// Tells two agents of one node apart. Empty if that cannot be done.
+pub(super) fn run(hello: &Hello, node: &Node) -> String {
+    let boot_id = &node.status.node_info.boot_id;
+    match hello.process {
+        0 => boot_id.clone(),
+        process => format!("{boot_id}/{process}"),
+    }
+}
+
+/// True if another server has just heard the node, from another boot or address. That server can tell a reboot from a copy, and is dialled in turn.
+fn is_heard_elsewhere(sessions: &Sessions, stored: &Node, node: &Node) -> bool {
     let own = sessions.replica.store.server_id().to_string();
     let peers = sessions.replica.store.peers().borrow().clone();
     let holder = stored.metadata.annotations.get(SERVER_ANNOTATION);
     let holder = holder.filter(|id| **id != own);
     let holder = holder.and_then(|id| peers.iter().find(|member| member.id.to_string() == *id));
     let sightings = &sessions.usage.sightings;
-    stored.status.node_info.boot_id != boot_id
+    let address = |node| addresses::address(node, NodeAddressType::InternalIP);
+    (stored.status.node_info.boot_id != node.status.node_info.boot_id || address(stored) != address(node))
         && holder.is_some()
         && sightings
             .of_node(&stored.metadata.name)
@@ -130,7 +143,13 @@ fn report(sessions: &Arc<Sessions>, node: &str, part: Part, why: String) {
             replica, refusals, ..
         } = &*sessions;
         let witness = replica.evidence.witness(part, &key.name, Duration::MAX);
-        witness.fails(why);
+        witness.fails(&why);
+        let note = |node| EventNote::warning(node, "node-controller", "Refused", why);
+        let writes = Writes {
+            notes: Vec::from_iter(replica.view().get::<Node>(&key).map(note)),
+            ..Writes::default()
+        };
+        drop(sessions.reports.submit_report(&key.name, writes, 0).await);
         let acceptance = || {
             let state = replica.view();
             let node = state.get::<Node>(&key);

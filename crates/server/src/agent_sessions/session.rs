@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use futures::{StreamExt, stream::FuturesOrdered};
-use skep_api::{Node, NodeAddressType, convert, tunnels::Tunnels};
+use skep_api::{Node, NodeAddressType, convert, marks::ACCEPTED_GENERATION, tunnels::Tunnels};
 use skep_controllers::{EventNote, is_taken_for_lost};
 use skep_pki::Certificate;
 use skep_proto::{
@@ -94,11 +94,11 @@ pub(crate) async fn converse(
     register(&sessions.membership, &node, caller.as_deref()).await?;
     let follower = hello.network.then(|| sessions.network.progress.enter_node());
     let (down, messages) = mpsc::channel(WAITING_MAX);
-    let boot_id = &node.status.node_info.boot_id;
-    let registration = sessions
-        .agents
-        .sessions
-        .enter(&node.metadata.name, boot_id, down.clone());
+    let registration =
+        sessions
+            .agents
+            .sessions
+            .enter(&node.metadata.name, &copies::run(&hello, &node), down.clone());
     tracing::info!(
         node = node.metadata.name,
         agent = hello.version,
@@ -375,6 +375,11 @@ impl Session {
                 return Err(Failure::Unavailable(why));
             }
             own.annotate(changed.get_or_insert_with(|| stored.clone()));
+        }
+        // An acceptance is for one connection. Left in place, it would let an old image pass later.
+        if self.generation.is_some() && stored.metadata.annotations.contains_key(ACCEPTED_GENERATION) {
+            let node = changed.get_or_insert_with(|| stored.clone());
+            node.metadata.annotations.remove(ACCEPTED_GENERATION);
         }
         Ok(Writes {
             // After a conflict, the next heartbeat writes it.

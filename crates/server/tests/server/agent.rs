@@ -79,6 +79,7 @@ impl Agent {
             network: behaviour == Behaviour::Networks,
             server_name: String::new(),
             generation: None,
+            process: 0,
         };
         up.send(AgentMessage {
             message: Some(Up::Hello(hello)),

@@ -110,7 +110,7 @@ async fn of_a_machine_and_its_copy_the_one_that_lives_stays_the_node() {
     original.until(|seen| seen.acked == 1).await;
     let status = connect(&server, booted("2")).await.map(drop).unwrap_err();
     assert!(
-        refusal(&status).contains("node a is connected from another machine"),
+        refusal(&status).contains("node a: it is connected from another machine"),
         "{status:?}"
     );
     let _after_a_restart_of_the_agent = connect(&server, booted("1")).await.unwrap();

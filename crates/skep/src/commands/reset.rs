@@ -88,7 +88,7 @@ pub(crate) async fn run(args: ResetArgs, ctx: &Context) -> anyhow::Result<ExitCo
         ));
     }
     if has_joined {
-        print_step("if its cluster has other servers, it still lists this machine: run `skep delete node NAME` there".to_owned());
+        print_step("if its cluster has other servers, it still lists this machine: run `skep node remove NAME` there, unless this was a clone of that node".to_owned());
     }
     print_step("skep is off this machine".to_owned());
     Ok(ExitCode::SUCCESS)

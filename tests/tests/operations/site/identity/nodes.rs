@@ -58,7 +58,7 @@ fn a_node_from_an_old_image_starts_no_pod_until_it_is_accepted() {
     assert_eq!(site.ok(2, "docker ps -q"), "");
     assert_ne!(site.run(1, "skep volume backup db -n shop -o db.tar.gz").code, 0);
 
-    site.ok(1, "skep node accept m2");
+    site.ok(1, "skep node accept m2 | grep 'connected from 192.168.99.2'");
     await_row(&site, "shop", "monday");
     site.until(1, "skep status --check");
     reboot(&mut site, 2, "true");
@@ -103,6 +103,23 @@ fn a_clone_is_refused_while_its_original_is_off_and_joins_as_a_new_node_after_a_
     assert!(join(&mut site, 1, 3, "node"));
     site.until(1, "skep status --check");
     await_row(&site, "shop", "friday");
+}
+
+#[test]
+fn a_connected_node_keeps_its_place_against_a_fresh_clone_and_an_acceptance() {
+    let mut site = server_and_agent();
+    site.boot(3);
+    site.until(2, "rm -rf /mnt/image; cp -a /var/lib/skep /mnt/image");
+    site.ok(3, REVERT);
+    start(&site, 3);
+    site.until(1, "skep status | grep 'node m2: .*192.168.99.3'");
+    assert_eq!(
+        site.ok(1, "skep node accept node/m2"),
+        "node m2 is connected from 192.168.99.2\n"
+    );
+    await_row(&site, "shop", "monday");
+    site.until(1, "skep describe node m2 | grep Refused");
+    assert_ne!(site.run(3, "grep established skep.log").code, 0);
 }
 
 /// Runs the manual's commands on a machine that has founded a cluster, and starts two sites from its image.

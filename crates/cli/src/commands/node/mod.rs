@@ -1,11 +1,13 @@
 //! `skep node`: lists nodes, removes them from the cluster, gives up the pods of lost ones, and accepts refused machines.
 
+mod accept;
+
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
-use skep_api::{Kind, Node, marks};
-use skep_client::{Context, ResourceId, live, reads};
+use skep_api::Node;
+use skep_client::{Context, reads};
 use skep_grpc::nodes_client::NodesClient;
 use skep_proto::{RemoveNodeRequest, RemoveNodeResponse};
 
@@ -50,18 +52,8 @@ the cluster, and takes new pods once it reports again.")]
     #[command(long_about = "\
 Declare that the next machine to connect as this node is the original. `skep status` names this command after a machine, or the only \
 server, has gone back to an older disk image. The cluster then goes on with the data that the machine has, and the machine with the pods \
-that the cluster has. Any other copy of the machine is refused from then on: stop it first.")]
-    Accept(AcceptArgs),
-}
-
-#[derive(Args, Debug)]
-struct AcceptArgs {
-    /// Names of the nodes
-    #[arg(required_unless_present = "all")]
-    names: Vec<String>,
-    /// All nodes
-    #[arg(long, conflicts_with = "names")]
-    all: bool,
+that the cluster has. A node that is connected stays as it is: to replace it by a copy, stop skep on it first.")]
+    Accept(accept::AcceptArgs),
 }
 
 #[derive(Args, Debug)]
@@ -99,13 +91,7 @@ pub(crate) async fn run(args: NodeArgs, ctx: &Context) -> anyhow::Result<ExitCod
                 failures.keep(lost(name, ctx).await);
             }
         }
-        Action::Accept(args) => {
-            let nodes = reads::list::<Node>(ctx).await?;
-            let all = nodes.iter().map(|node| &node.metadata.name).filter(|_| args.all);
-            for name in args.names.iter().chain(all) {
-                failures.keep(accept(name, &nodes, ctx).await);
-            }
-        }
+        Action::Accept(args) => accept::run(&args, ctx, &mut failures).await?,
     }
     Ok(failures.exit_code())
 }
@@ -155,18 +141,6 @@ fn removal_summary(name: &str, response: &RemoveNodeResponse) -> String {
             "there is no node {name}{pods}: a machine that had this name needs a new join token to come back"
         )
     }
-}
-
-async fn accept(name: &str, nodes: &[Node], ctx: &Context) -> anyhow::Result<()> {
-    let Some(node) = nodes.iter().find(|node| node.metadata.name == name) else {
-        anyhow::bail!("there is no node {name}: see `skep get nodes`");
-    };
-    let generation = node.metadata.annotations.get(marks::GENERATION);
-    let patch = json!({"metadata": {"annotations": {marks::ACCEPTED_GENERATION: generation}}});
-    live::merge(ctx, &ResourceId::new(Kind::Node, "", name), "", patch).await?;
-    output::write(&format!(
-        "node {name}: the next machine that connects is taken for it\n"
-    ))
 }
 
 async fn lost(name: &str, ctx: &Context) -> anyhow::Result<()> {
