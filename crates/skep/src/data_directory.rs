@@ -24,6 +24,13 @@ pub(crate) async fn claim(path: &Path, config_file: &Path) {
     while let Err(error) = places.check(&path, Moment::Start) {
         if reported.as_ref() != Some(&error) {
             eprintln!("waiting for the data directory {error}");
+            // The wait has no limit, and must not hold up the boot, which may be what mounts the disk.
+            if let Some(socket) = env::var_os("NOTIFY_SOCKET") {
+                drop(skep_upgrade::sd_notify(
+                    &socket,
+                    "READY=1\nSTATUS=waits for the disk with its data",
+                ));
+            }
         }
         reported = Some(error);
         tokio::time::sleep(RETRY_EVERY).await;
