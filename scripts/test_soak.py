@@ -71,4 +71,4 @@ class SoakTest(unittest.TestCase):
         self.assertLessEqual(max(each.minutes for each in slices), MINUTES_MAX)
         words = {word for each in slices for word in each.command.split()}
         stories = {"install" if name.startswith("install-") else name for name in stems("tests/machine/**/*.sh")}
-        self.assertEqual(stories - words, {"lib", "guest"})
+        self.assertEqual(stories - words, {"lib", "ledger", "guest"})

@@ -26,7 +26,8 @@ eventually says notes '(outdated)'
 [ "$(primary books)" != "$second" ] || fail "the primary has changed"
 
 # With the generation of another volume, the copy of `notes` is as unrelated as one that has missed several rebuilds.
-on "$second" "systemctl stop skep; drbdsetup down all; cp $books/drbd.meta $notes/drbd.meta; cp $books/disk.img $notes/disk.img"
+on "$second" 'systemctl stop skep; sed -n "s/^ *\([0-9]*\): cs.*/skep-\1/p" /proc/drbd | xargs -n 1 drbdsetup down'
+on "$second" "cp $books/drbd.meta $notes/drbd.meta; cp $books/disk.img $notes/disk.img"
 use_server "${other[$second]}"
 skep delete node "$second"
 on "$second" 'systemctl start skep'
