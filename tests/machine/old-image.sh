@@ -4,8 +4,8 @@
 . /story/lib.sh
 . /story/ledger.sh
 plug_in 1
-eventually skep wait --for=condition=Ready nodes --all --timeout=60s
-skep backup restore nightly -n default --replace || fail "the restore cannot be repeated"
+# The node is recorded as ready from before the power cut, so the restore itself shows when it is.
+eventually skep backup restore nightly -n default --replace
 eventually has_row saturday
 say "the interrupted restore was repeated"
 

@@ -30,7 +30,7 @@ on "$second" 'systemctl stop skep; sed -n "s/^ *\([0-9]*\): cs.*/skep-\1/p" /pro
 on "$second" "cp $books/drbd.meta $notes/drbd.meta; cp $books/disk.img $notes/disk.img"
 use_server "${other[$second]}"
 skep delete node "$second"
-on "$second" 'systemctl start skep'
+on "$second" start_skep
 eventually skep wait --for=condition=Ready "node/$second" --timeout=10s
 eventually on "$second" '[ "$(grep -c cs:WFConnection /proc/drbd)" = 2 ]'
 on "$second" "grep -qa catalogue $books/disk.img" || fail "the copy was erased while its primary could not be reached"
