@@ -182,6 +182,7 @@ fn a_restored_site_fetches_the_images_of_its_channel_and_takes_the_next_delta() 
         "docker rmi $IMAGE >/dev/null; skep snapshot restore --repository /mnt/backup",
     );
     assert!(site.up(1, "skep up --advertise 192.168.99.1"));
+    site.ok(1, "skep node remove m1 --yes");
     site.until(1, &advice[advice.find("skep backup restore").unwrap()..]);
     await_release(&site, 1);
     publish(&site, 2, "--since till-1.bundle");
