@@ -20,7 +20,16 @@ pub struct ChartVersion<'a> {
 impl<'a> ChartVersion<'a> {
     /// True if a chart's `repository` is the URL of its package. Its one entry has no version.
     pub fn is_package(repository: &str) -> bool {
-        repository.ends_with(".tgz") || repository.ends_with(".tar.gz")
+        let path = repository.split('?').next().unwrap_or_default();
+        [path, repository]
+            .iter()
+            .any(|url| url.ends_with(".tgz") || url.ends_with(".tar.gz"))
+    }
+
+    /// True if a chart's `repository` has an `index.yaml`. Its digests are only claims, while those of a registry and of a package's
+    /// URL are computed from the content.
+    pub fn has_index(repository: &str) -> bool {
+        !repository.starts_with("oci://") && !Self::is_package(repository)
     }
 
     /// The versions of one chart.
@@ -33,6 +42,9 @@ impl<'a> ChartVersion<'a> {
     }
 
     /// As in Helm: the version that is written exactly as the wanted one, or else the highest in its range.
+    ///
+    /// A pinned digest selects among the versions. If an index has no such entry, it may be wrong: the choice is then made without the
+    /// digest, and the caller has to check the package.
     ///
     /// # Errors
     /// If none fits.
@@ -62,6 +74,13 @@ impl<'a> ChartVersion<'a> {
             ))
         });
         let highest = fitting.max_by(|(a, _), (b, _)| a.cmp_precedence(b));
+        if highest.is_none() && !digest.is_empty() && Self::has_index(repository) {
+            let unpinned = ChartSource {
+                digest: String::new(),
+                ..chart.clone()
+            };
+            return Self::choose(listing, &unpinned);
+        }
         highest.map(|(_, one)| one).ok_or_else(|| {
             let wanted = if version.is_empty() {
                 "but prereleases"

@@ -121,6 +121,9 @@ async fn pull(ctx: &Context, spec: &PullSpec, work: &PullWork, app: Application)
         Fetched::Tree(root, _) => pull.tree(root, work).await.map(Some),
         Fetched::Bundles(chain) => pull.bundles(chain, may_switch).await.map(|()| None),
     };
+    for warning in fetcher.warnings.take() {
+        ctx.warn(warning);
+    }
     match installed {
         Ok(r#type) if may_switch => Ok(Outcome::Installed(signed_at, r#type)),
         Ok(_) => Ok(Outcome::Fetched),

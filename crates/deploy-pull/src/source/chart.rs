@@ -16,6 +16,28 @@ const PACKAGE_BYTES_MAX: usize = 16 << 20;
 
 const OCI: &str = "oci://";
 
+/// A package that is not the wanted one.
+#[derive(Debug, thiserror::Error)]
+enum WrongPackage {
+    #[error(
+        "the package of version {version} has the digest {actual}, not {pinned} as chart.digest demands: \
+         it is damaged, was replaced, or is another version than the pinned one"
+    )]
+    NotPinned {
+        version: String,
+        actual: String,
+        pinned: String,
+    },
+    #[error(
+        "the package of version {version} has the digest {actual}, not {offered}: it was replaced since the last poll"
+    )]
+    Replaced {
+        version: String,
+        actual: String,
+        offered: String,
+    },
+}
+
 /// A listing: of all charts of a Helm repository, or of the one version that a registry has for this chart.
 pub(super) async fn offer(spec: &PullSpec, chart: &ChartSource, login: Login<'_>) -> anyhow::Result<String> {
     if !chart.repository.starts_with(OCI) {
@@ -38,9 +60,8 @@ pub(super) async fn offer(spec: &PullSpec, chart: &ChartSource, login: Login<'_>
         return Ok(line(&version, &chart.digest));
     }
     if is_range {
-        // A tag cannot have the plus sign of a version.
-        let tags = remote.tags(&image).await?;
-        let listing = String::from_iter(tags.iter().map(|tag| line(&tag.replace('_', "+"), "")));
+        let versions = versions_among(&remote.tags(&image).await?, chart);
+        let listing = String::from_iter(versions.iter().map(|version| line(version, "")));
         let Ok(chosen) = ChartVersion::choose(&listing, chart) else {
             return Ok(listing);
         };
@@ -50,25 +71,109 @@ pub(super) async fn offer(spec: &PullSpec, chart: &ChartSource, login: Login<'_>
     Ok(line(&version, &manifest.digest.to_string()))
 }
 
-/// The revision and the package of the chart's best version.
+/// The revision and the package of the chart's best version, or of the version that a poll has found, if there is a `revision`.
 pub(super) async fn download(
     spec: &PullSpec,
     chart: &ChartSource,
+    revision: Option<&str>,
     login: Login<'_>,
 ) -> anyhow::Result<(String, Vec<u8>)> {
     let repository = &chart.repository;
+    let polled = revision.and_then(|revision| ChartVersion::pinned(chart, revision));
+    let wanted = polled.as_ref().unwrap_or(chart);
     if repository.starts_with(OCI) {
-        let listing = offer(spec, chart, login).await?;
-        let chosen = ChartVersion::choose(&listing, chart).map_err(anyhow::Error::msg)?;
+        let listing = offer(spec, wanted, login).await?;
+        let chosen = ChartVersion::choose(&listing, wanted).map_err(anyhow::Error::msg)?;
         let package = from_registry(&login.registry(), &image(chart)?.at(chosen.digest.parse()?)).await?;
         return Ok((chosen.revision(repository), package));
     }
     let index = ChartIndex::new(chart, login, &spec.directory)?;
     let mut listing = index.last_listing();
-    if chart.digest.is_empty() || ChartVersion::choose(&listing, chart).is_err() {
+    if wanted.digest.is_empty() || !lists(&listing, wanted) {
         listing = index.listing().await?;
     }
-    let chosen = ChartVersion::choose(&listing, chart).map_err(anyhow::Error::msg)?;
+    let chosen = ChartVersion::choose(&listing, wanted).map_err(anyhow::Error::msg)?;
+    let package = package(spec, &index, login, repository, chosen).await?;
+    let actual = digest_of(&package).to_string();
+    let version = chosen.version.to_owned();
+    if !chart.digest.is_empty() {
+        let pinned = chart.digest.clone();
+        ensure!(
+            actual == pinned,
+            WrongPackage::NotPinned {
+                version,
+                actual,
+                pinned
+            }
+        );
+    } else if !wanted.digest.is_empty() && wanted.digest != actual {
+        // As in Helm, an index may be wrong. One that has changed its digest meanwhile reports a replacement.
+        let is_index_wrong = ChartVersion::has_index(repository) && lists(&index.listing().await?, wanted);
+        let offered = wanted.digest.clone();
+        ensure!(
+            is_index_wrong,
+            WrongPackage::Replaced {
+                version,
+                actual,
+                offered
+            }
+        );
+    }
+    Ok((chosen.revision(repository), package))
+}
+
+/// The warning for a package that has another digest than the index has stated in its `revision`, unless the source pins it.
+pub(super) fn digest_warning(chart: &ChartSource, revision: &str, package: &[u8]) -> Option<String> {
+    if !chart.digest.is_empty() || !ChartVersion::has_index(&chart.repository) {
+        return None;
+    }
+    let ChartSource {
+        name,
+        version,
+        digest,
+        ..
+    } = ChartVersion::pinned(chart, revision)?;
+    let actual = digest_of(package).to_string();
+    (!digest.is_empty() && digest != actual).then(|| {
+        format!(
+            "the package of the chart {name} {version} has the digest {actual}, but its repository's index states {digest}: \
+             as in Helm, it is used all the same"
+        )
+    })
+}
+
+/// The tags of a registry that a range may match. As in Helm, they are versions with three numbers, or else a build such as `20260101`
+/// would outrank them all. Those with a leading `v`, which Helm ignores, count only if no other fits.
+fn versions_among(tags: &[String], chart: &ChartSource) -> Vec<String> {
+    // A tag cannot have the plus sign of a version.
+    let mut versions = Vec::from_iter(tags.iter().map(|tag| tag.replace('_', "+")));
+    versions.retain(|version| *version == chart.version || is_complete(version));
+    let range = chart.version.parse::<VersionRange>().ok();
+    let fits = |version: &String| {
+        let strict = semver::Version::parse(version).ok();
+        range
+            .as_ref()
+            .zip(strict)
+            .is_some_and(|(range, strict)| range.contains(&strict))
+    };
+    if versions.iter().any(fits) {
+        versions.retain(|version| *version == chart.version || fits(version));
+    }
+    versions
+}
+
+/// True if the listing has the chart's version, with its digest or without any.
+fn lists(listing: &str, chart: &ChartSource) -> bool {
+    ChartVersion::choose(listing, chart).is_ok_and(|one| one.digest.is_empty() || one.digest == chart.digest)
+}
+
+async fn package(
+    spec: &PullSpec,
+    index: &ChartIndex<'_>,
+    login: Login<'_>,
+    repository: &str,
+    chosen: ChartVersion<'_>,
+) -> anyhow::Result<Vec<u8>> {
     let url = if chosen.url.starts_with(OCI) {
         chosen.url.to_owned()
     } else {
@@ -77,19 +182,10 @@ pub(super) async fn download(
     if !belongs_to(spec, &index.url("")?, repository, &url) {
         super::check_allowed(spec, &url)?;
     }
-    let package = match url.strip_prefix(OCI) {
-        Some(name) => from_registry(&login.registry_at(repository, &url), &name.parse()?).await?,
-        None => web::body(web::get(login, repository, &url, &[]).await?, PACKAGE_BYTES_MAX).await?,
-    };
-    let actual = digest_of(&package).to_string();
-    for expected in [chosen.digest, &chart.digest] {
-        ensure!(
-            expected.is_empty() || expected == actual,
-            "the package of version {} has the digest {actual}, not {expected}: it is damaged, or was replaced",
-            chosen.version
-        );
+    match url.strip_prefix(OCI) {
+        Some(name) => from_registry(&login.registry_at(repository, &url), &name.parse()?).await,
+        None => web::body(web::get(login, repository, &url, &[]).await?, PACKAGE_BYTES_MAX).await,
     }
-    Ok((chosen.revision(repository), package))
 }
 
 /// True if a package that an index names needs no entry of its own among the allowed sources. `home` is the index's URL.
@@ -101,6 +197,7 @@ fn belongs_to(spec: &PullSpec, home: &str, repository: &str, package: &str) -> b
         .allowed_sources
         .iter()
         .any(|entry| ApplicationSource::is_allowed_by(entry, repository));
+    let [home, package] = [home, package].map(|url| url.split('?').next().unwrap_or_default());
     let directory = home.rsplit_once('/').map_or(home, |(directory, _)| directory);
     // The parser has resolved all dots. A server may still take an encoded slash for one.
     let is_below =

@@ -22,6 +22,7 @@ use skep_api::ChartSource;
 use skep_deploy_pull_plan::ChartVersion;
 use skep_image_registry::{Digest, digest_of};
 use skep_sys::file::{Draft, Durability, Mode};
+use url::Url;
 
 use super::{login::Login, web};
 
@@ -95,9 +96,15 @@ impl<'a> ChartIndex<'a> {
         listing.with_context(|| format!("cannot read {file}{}", self.repository))
     }
 
-    /// The URL of a file that the index names.
+    /// The URL of a file that the index names. As in Helm, a relative one gets the repository's query, which may be a signature.
     pub(super) fn url(&self, file: &str) -> anyhow::Result<String> {
-        web::resolve(&format!("{}/", self.repository.trim_end_matches('/')), file)
+        let mut base = Url::parse(self.repository)?;
+        base.set_path(&format!("{}/", base.path().trim_end_matches('/')));
+        let mut url = Url::parse(&web::resolve(base.as_str(), file)?)?;
+        if base.query().is_some() && Url::parse(file).is_err() && url.origin() == base.origin() {
+            url.set_query(base.query());
+        }
+        Ok(url.into())
     }
 
     async fn refresh(&self) -> anyhow::Result<String> {

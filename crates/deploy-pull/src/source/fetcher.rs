@@ -2,7 +2,7 @@
 
 use std::{
     cell::RefCell,
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fs,
     path::{Path, PathBuf},
 };
@@ -11,7 +11,7 @@ use anyhow::Context as _;
 use async_trait::async_trait;
 use serde_json::json;
 use skep_api::ChartSource;
-use skep_deploy_pull_plan::{ChartVersion, PullSpec, choose_revision, tree_revision};
+use skep_deploy_pull_plan::{PullSpec, choose_revision, tree_revision};
 use skep_deploy_render::Remote;
 
 use super::{
@@ -34,6 +34,8 @@ pub(crate) struct Fetcher<'a> {
     revision: Option<&'a str>,
     /// By key.
     pub used: RefCell<BTreeMap<String, Entry>>,
+    /// About the entries that were used, also those that an earlier run has fetched.
+    pub warnings: RefCell<BTreeSet<String>>,
 }
 
 #[derive(Clone, Copy)]
@@ -55,6 +57,7 @@ impl<'a> Fetcher<'a> {
             store,
             revision,
             used: RefCell::default(),
+            warnings: RefCell::default(),
         }
     }
 
@@ -81,7 +84,10 @@ impl<'a> Fetcher<'a> {
 
     pub(crate) async fn package(&self, chart: &ChartSource) -> anyhow::Result<Entry> {
         let entry = self.get(Request::Chart(chart)).await;
-        entry.with_context(|| format!("cannot fetch the chart {}", chart.name))
+        let entry = entry.with_context(|| format!("cannot fetch the chart {}", chart.name))?;
+        let warning = chart::digest_warning(chart, &entry.facts.revision, &fs::read(&entry.path)?);
+        self.warnings.borrow_mut().extend(warning);
+        Ok(entry)
     }
 
     async fn get(&self, request: Request<'_>) -> anyhow::Result<Entry> {
@@ -176,18 +182,15 @@ impl<'a> Fetcher<'a> {
     }
 
     async fn download_chart(&self, chart: &ChartSource, path: &Path) -> anyhow::Result<String> {
-        let (wanted, login) = if self.spec.source.chart.as_ref() == Some(chart) {
-            let pinned = self
-                .revision
-                .and_then(|revision| ChartVersion::pinned(chart, revision));
+        let (polled, login) = if self.spec.source.chart.as_ref() == Some(chart) {
             (
-                pinned,
+                self.revision,
                 Login::of_chart(self.spec).or_personal(self.revision.is_none()),
             )
         } else {
             (None, self.admit(&chart.repository)?)
         };
-        let (revision, package) = chart::download(self.spec, wanted.as_ref().unwrap_or(chart), login).await?;
+        let (revision, package) = chart::download(self.spec, chart, polled, login).await?;
         fs::write(path, package)?;
         Ok(revision)
     }

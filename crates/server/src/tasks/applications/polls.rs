@@ -141,8 +141,7 @@ fn key(spec: &PullSpec) -> String {
         return digest.hex();
     }
     if let Some(chart) = source.chart.as_ref().filter(|_| !source.has_tree()) {
-        let has_index =
-            !chart.repository.starts_with("oci://") && !ChartVersion::is_package(&chart.repository);
+        let has_index = ChartVersion::has_index(&chart.repository);
         let own = (!has_index).then_some((&chart.name, &chart.version, &chart.digest));
         return hash(&(
             chart.repository.trim_end_matches('/'),

@@ -6,6 +6,9 @@ use skep_tests::registry::Registry;
 
 use super::{Site, Workstation, map};
 
+/// Helm's flags for the Git host.
+const HELM_LOGIN: &str = r#"--ca-file tls.crt --username ci --password "$(cat password)""#;
+
 fn versioned() -> String {
     map("'{{ .Release.Name }}'", "{{ .Chart.Version }}{{ .Values.mark }}")
 }
@@ -74,9 +77,8 @@ fn a_chart_follows_its_range_and_its_values_and_is_refused_if_it_was_replaced() 
     publish("1.0.0", &map("fixed", "replaced"));
     site.reports("fixed", "the chart was replaced under its version");
     workstation.has_maps("fixed=1.0.0 shop=1.1.0b");
-    workstation.ok("skep app sync fixed; cp files/charts/store-1.0.0.tgz files/charts/store-2.0.0.tgz");
+    workstation.ok("skep app sync fixed");
     for (flags, reason) in [
-        ("--chart store", "it is damaged, or was replaced"),
         ("--chart store --chart-version 3.x", "has no version 3.x"),
         ("--chart stor", "has no chart stor"),
     ] {
@@ -92,12 +94,111 @@ fn a_chart_follows_its_range_and_its_values_and_is_refused_if_it_was_replaced() 
         "fixed",
         &format!(r#"{{"chart": {{"digest": "sha256:{}"}}}}"#, "0".repeat(64)),
     );
-    site.reports("fixed", "has no version 1.0.0 with the digest");
+    site.reports("fixed", "as chart.digest demands");
     workstation.write("files/charts/index.yaml", "<html>");
     site.reports("shop", "not that of a Helm repository's index");
     host.switch_off();
     site.reports("shop", "Unreachable: git");
     workstation.has_maps("fixed=replaced shop=1.1.0b");
+}
+
+#[test]
+fn a_wrong_digest_in_an_index_gets_a_warning_and_a_pinned_one_is_compared_with_the_package() {
+    let site = Site::new(1);
+    let workstation = &site.workstation;
+    let host = site.git_host();
+    workstation.chart("store", "1.0.0", &versioned());
+    site.publish("store");
+    let wrong = "1a".repeat(32);
+    let repository = format!("{}/files/charts", host.https);
+    workstation.ok(&format!(
+        "sed -i 's/digest: .*/digest: {wrong}/' files/charts/index.yaml; helm pull store --repo {repository} {HELM_LOGIN}; \
+         skep app add shop --interval 1s --repo {repository} --chart store --chart-secret https"
+    ));
+    workstation.has_maps("shop=1.0.0");
+    let pulled = workstation.ok("sha256sum store-1.0.0.tgz")[..64].to_owned();
+    let warning = format!("has the digest sha256:{pulled}, but its repository's index states sha256:{wrong}");
+    site.until("skep get events", |events| events.contains(&warning));
+
+    let pin = |digest: &str| {
+        site.set(
+            "shop",
+            &format!(r#"{{"chart": {{"digest": "sha256:{digest}"}}}}"#),
+        );
+    };
+    pin(&wrong);
+    site.reports("shop", &format!("not sha256:{wrong} as chart.digest demands"));
+    pin(&pulled);
+    workstation.ok("skep delete cm shop; skep app sync shop");
+    workstation.has_maps("shop=1.0.0");
+}
+
+#[test]
+fn the_query_of_a_repository_is_sent_as_helm_sends_it() {
+    let site = Site::new(1);
+    let workstation = &site.workstation;
+    let mut host = site.git_host();
+    workstation.chart("store", "1.0.0", &versioned());
+    site.publish("store");
+    host.switch_off();
+    workstation.ok("sed -i 's/$uri $http_range $status/$request_uri/' nginx.conf");
+    host.switch_on();
+    let requests = |command: String| {
+        workstation.ok(&format!(": >access.log; {command}"));
+        workstation.ok("sort -u access.log")
+    };
+    let add = "skep app add shop --replace --chart store --chart-secret https --repo";
+    for path in ["charts?sig=a/b%2E..c&v=1", "charts/?sig=d/"] {
+        let url = format!("'{}/files/{path}'", host.https);
+        assert_eq!(
+            requests(format!("{add} {url}")),
+            requests(format!("helm pull store --repo {url} {HELM_LOGIN}"))
+        );
+        workstation.has_maps("shop=1.0.0");
+        workstation.ok("skep app rm shop");
+    }
+    let url = format!("'{}/files/charts/store-1.0.0.tgz?sig=e'", host.https);
+    assert_eq!(
+        requests(format!("{add} {url}")),
+        requests(format!("helm pull {url} {HELM_LOGIN}"))
+    );
+}
+
+#[test]
+fn a_range_matches_the_tags_of_a_registry_that_helm_matches() {
+    let site = Site::new(1);
+    let workstation = &site.workstation;
+    let registry = Registry::start();
+    let url = format!("oci://{}/charts", registry.address());
+    let manifests = format!("http://{}/v2/charts/store/manifests", registry.address());
+    for version in ["1.2.0", "0.0.1"] {
+        workstation.chart("store", version, &versioned());
+        workstation.ok(&format!(
+            "helm package store; helm push --plain-http store-{version}.tgz {url}"
+        ));
+    }
+    workstation.ok(&format!(
+        "type=application/vnd.oci.image.manifest.v1+json; curl -fsS --noproxy '*' -H accept:$type -o manifest {manifests}/0.0.1; \
+         for tag in 20260101 4821937-dirty 1.9 1.03.0 v3.0.0; do \
+         curl -fsS --noproxy '*' -X PUT -H content-type:$type --data-binary @manifest {manifests}/$tag; done"
+    ));
+    let installed = |range: &str| {
+        workstation.ok(&format!(
+            "skep app add shop --repo {url} --chart store --chart-version '{range}'"
+        ));
+        let version = workstation.ok("skep get cm shop -o jsonpath={.data.key}");
+        workstation.ok("skep app rm shop");
+        version
+    };
+    for range in ["*", ">=1.2", "1.x", ">=1.0.0-0"] {
+        let shown = workstation.ok(&format!(
+            "helm show chart --plain-http {url}/store --version '{range}' 2>/dev/null | grep ^version:"
+        ));
+        assert_eq!(format!("version: {}\n", installed(range)), shown, "{range}");
+    }
+    for other_tag in ["20260101", "3.x"] {
+        assert_eq!(installed(other_tag), "0.0.1");
+    }
 }
 
 #[test]
