@@ -3,10 +3,14 @@
 use anyhow::bail;
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::Value;
+use skep_api::Kind;
 
 use crate::files::{self, object_name};
 
 pub(crate) const MARK: &str = "ENC[AES256_GCM,data:";
+
+/// Flux's annotation for an object that is installed with its ciphertext.
+const OPT_OUT: &str = "kustomize.toolkit.fluxcd.io/decrypt";
 
 /// For pulls: checks that an object, or a chart's values, hold no ciphertext, also not in base64.
 ///
@@ -47,7 +51,7 @@ pub fn refuse_bare_ciphertext_in(objects: &[Value]) -> anyhow::Result<()> {
 }
 
 fn refuse(what: &str, document: &Value, counts: fn(&str) -> bool) -> anyhow::Result<()> {
-    match encrypted_field(document, counts).filter(|_| !is_for_operator(document)) {
+    match encrypted_field(document, counts).filter(|_| !stays_encrypted(document)) {
         Some(field) => bail!(
             "{what}: {} is encrypted with SOPS, and is not installed as it stands: \
              use `sops decrypt`, or an application with spec.source.decryptionSecretName, which decrypts whole YAML, JSON, dotenv and binary files",
@@ -64,9 +68,23 @@ fn is_whole_file(text: &str) -> bool {
         .all(|key| text.contains(key))
 }
 
-/// An operator in the cluster decrypts these.
-pub(crate) fn is_for_operator(document: &Value) -> bool {
-    document["kind"] == "SopsSecret"
+/// True for an object that another program decrypts, such as an operator in the cluster.
+pub(crate) fn stays_encrypted(document: &Value) -> bool {
+    let opt_out = files::text(&document["metadata"]["annotations"][OPT_OUT]);
+    document["kind"] == "SopsSecret" || opt_out.eq_ignore_ascii_case("disabled")
+}
+
+/// A built-in kind has no field for the metadata of SOPS, and the server would refuse the object for it.
+pub(crate) fn drop_unknown_metadata(object: &mut Value) {
+    let kind = Kind::from_name(files::text(&object["kind"]));
+    let is_built_in =
+        kind.is_some_and(|kind| !kind.is_custom() && object["apiVersion"] == kind.api_version());
+    if is_built_in
+        && stays_encrypted(object)
+        && let Some(fields) = object.as_object_mut()
+    {
+        fields.remove("sops");
+    }
 }
 
 fn encrypted_field(value: &Value, counts: fn(&str) -> bool) -> Option<String> {

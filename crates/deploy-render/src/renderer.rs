@@ -206,6 +206,7 @@ impl<'a> Renderer<'a> {
 
     async fn complete(&self, object: &mut Value) -> anyhow::Result<()> {
         self.sops().secret_data(object).await?;
+        ciphertext::drop_unknown_metadata(object);
         self.substitute(object)?;
         let target = &self.source.target_namespace;
         let stated = &object["metadata"]["namespace"];

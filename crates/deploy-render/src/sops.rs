@@ -11,7 +11,7 @@ use skep_api::yaml;
 use tokio::process::Command;
 
 use crate::{
-    ciphertext::{MARK, from_base64, has_ciphertext, is_for_operator},
+    ciphertext::{MARK, from_base64, has_ciphertext, stays_encrypted},
     files, program,
 };
 
@@ -52,7 +52,7 @@ impl Sops<'_> {
         }
         let mut plain = Vec::new();
         for part in files::split_documents(&text) {
-            match parse(part).filter(|one| one["sops"]["mac"].is_string() && !is_for_operator(one)) {
+            match parse(part).filter(|one| one["sops"]["mac"].is_string() && !stays_encrypted(one)) {
                 Some(document) => {
                     if !plain.is_empty() {
                         plain.extend(b"---\n");
@@ -67,7 +67,7 @@ impl Sops<'_> {
 
     /// As in Flux, a Secret's value may be a whole encrypted file.
     pub(crate) async fn secret_data(&self, object: &mut Value) -> anyhow::Result<()> {
-        if object["kind"] != "Secret" {
+        if object["kind"] != "Secret" || stays_encrypted(object) {
             return Ok(());
         }
         for (key, value) in object

@@ -160,6 +160,77 @@ fn a_directory_takes_kustomizations_an_overlay_and_variables_and_keeps_its_type(
 }
 
 #[test]
+fn an_object_that_disables_decryption_is_installed_with_its_ciphertext() {
+    let site = Site::new(1);
+    let workstation = &site.workstation;
+    let host = site.git_host();
+    site.install("sops");
+    site.install("age-keygen");
+    let metadata = |name: &str, value: &str| {
+        format!("metadata: {{name: {name}, annotations: {{kustomize.toolkit.fluxcd.io/decrypt: {value}}}}}")
+    };
+    workstation.ok(
+        "age-keygen -o site.agekey; skep create secret generic age --from-file=site.agekey; \
+        echo key=hunter2 >a.env; sops encrypt -i --age $(age-keygen -y site.agekey) a.env",
+    );
+    let file = workstation.ok("base64 -w0 a.env");
+    let secret = |name, value| {
+        format!(
+            "---\n{{apiVersion: v1, kind: Secret, {}, data: {{a.env: {file}}}}}\n",
+            metadata(name, value)
+        )
+    };
+    workstation.write(
+        "definition.yaml",
+        "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: safes.example.com}, \
+         spec: {group: example.com, scope: Namespaced, names: {kind: Safe, plural: safes}, versions: [{name: v1, served: true, storage: true, \
+         schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}]}}",
+    );
+    workstation.write(
+        "work/safe.yaml",
+        format!(
+            "apiVersion: example.com/v1\nkind: Safe\n{}\nspec: {{code: hunter3}}\n",
+            metadata("safe", "Disabled")
+        ),
+    );
+    workstation.write(
+        "work/text.yaml",
+        format!(
+            "apiVersion: v1\nkind: Secret\n{}\nstringData: {{a.env: hunter4}}\n",
+            metadata("text", "Disabled")
+        ),
+    );
+    workstation.ok("skep apply -f definition.yaml; \
+        skep create role safes --verb '*' --resource safes.example.com; \
+        skep create rolebinding safes --role safes --serviceaccount default:skep-app-shop; \
+        for file in work/*.yaml; do sops encrypt -i --age $(age-keygen -y site.agekey) --encrypted-regex '^(spec|stringData)$' $file; done");
+    site.commit(&[(
+        "secrets.yaml",
+        &(secret("left", "disabled") + &secret("opened", "Enabled")),
+    )]);
+    workstation.ok(&add(&host, "--decryption-secret age"));
+
+    let stored = |name: &str| {
+        workstation.ok(&format!(
+            r#"skep get secret {name} -o json | jq -j '.data["a.env"]'"#
+        ))
+    };
+    assert_eq!(stored("left"), file);
+    assert_eq!(
+        stored("text"),
+        workstation.ok("sed -n 's/^ *a.env: //p' work/text.yaml | tr -d '\\n' | base64 -w0")
+    );
+    assert_eq!(stored("opened"), workstation.ok("echo key=hunter2 | base64 -w0"));
+    workstation.ok(
+        "skep get safes.example.com safe -o json | jq '{spec, sops}' >safe.json; grep 'code.*ENC' safe.json",
+    );
+    workstation.prints(
+        "SOPS_AGE_KEY_FILE=site.agekey sops decrypt --ignore-mac safe.json",
+        &["hunter3"],
+    );
+}
+
+#[test]
 fn the_files_of_sops_are_decrypted_or_refused_and_no_message_quotes_them() {
     let site = Site::new(1);
     let workstation = &site.workstation;
