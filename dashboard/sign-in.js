@@ -7,6 +7,7 @@ import { field, form } from "./forms.js";
 import { brand, card, failure, href, prose } from "./widgets.js";
 
 const FLOW_KEY = "skep-oidc";
+const REASON_LENGTH_MAX = 400;
 const redirectUri = location.origin + location.pathname;
 
 /** Uses the code of a link or of the identity provider, if the address has one, and removes it from there. */
@@ -30,8 +31,10 @@ async function finishCodeFlow(answer) {
   history.replaceState(null, "", redirectUri + hash);
   if (answer.get("state") !== state) throw new Error("This sign-in did not begin in this tab: try again.");
   const code = answer.get("code");
-  if (!code)
-    throw new Error(`The identity provider refuses: ${answer.get("error_description") ?? answer.get("error")}`);
+  if (!code) {
+    const reason = [answer.get("error"), answer.get("error_description")].filter(Boolean).join(": ");
+    throw new Error(`The identity provider refuses: ${reason.replaceAll("`", "").slice(0, REASON_LENGTH_MAX)}`);
+  }
   keepToken(await step("oidc", { code, verifier, redirectUri }));
 }
 

@@ -38,6 +38,12 @@ pub enum TokenError {
     /// This claim is unusable.
     #[error("the token's claim `{0}` is missing or not acceptable")]
     Claim(String),
+    /// The user's name is the claim `email`, which the provider does not vouch for.
+    #[error(
+        "the token's claim `email_verified` is not true: verify the address at the identity provider, have the provider send \
+         that claim as true, or start the servers with another --oidc-username-claim, such as sub"
+    )]
+    UnverifiedEmail,
     /// The object that it is bound to is gone.
     #[error("the token's {0} no longer exists")]
     Unbound(String),

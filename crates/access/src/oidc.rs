@@ -77,7 +77,7 @@ impl OidcConfig {
                 .get("email_verified")
                 .is_some_and(|verified| verified.as_bool() != Some(true))
         {
-            return Err(refused("email_verified"));
+            return Err(TokenError::UnverifiedEmail);
         }
         let prefix = match self.username_prefix.as_deref() {
             None if !is_email => format!("{}#", self.issuer),

@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use skep_access::{User, jwt::Jwt};
 
+use super::provider_refusal::ProviderRefusal;
 use crate::{DashboardConfig, authorize::Provider, clock::now, failure::Failure};
 
 pub(super) struct CodeFlow<'a> {
@@ -44,17 +45,19 @@ impl CodeFlow<'_> {
 
     /// Exchanges the code for an ID token, and returns its user.
     pub(super) async fn finish(&self, code: &str, verifier: &str) -> Result<User, Failure> {
-        let request = self.token_request(code, verifier).await?;
+        let secret = self.client_secret().await?;
+        let request = self.token_request(code, verifier, secret.as_deref()).await?;
         let response = skep_http::fetch(request, &self.provider.http_options())
             .await
             .map_err(|error| {
                 Failure::Unavailable(format!("the identity provider does not answer: {error}"))
             })?;
         let answer: Value = serde_json::from_slice(response.body()).unwrap_or_default();
-        let token = answer["id_token"]
-            .as_str()
-            .and_then(Jwt::parse)
-            .ok_or_else(|| refusal(&answer))?;
+        let Some(token) = answer["id_token"].as_str().and_then(Jwt::parse) else {
+            let refusal = ProviderRefusal::of(response.status(), &answer, secret.as_deref());
+            tracing::warn!(%refusal, "a sign-in through the OpenID Connect provider has failed");
+            return Err(refusal.into());
+        };
         let claims = self.provider.verify(&token).await?;
         if token.issuer() != self.provider.config.issuer || claims.nonce() != nonce(verifier) {
             return Err(Failure::Unauthenticated(
@@ -64,9 +67,13 @@ impl CodeFlow<'_> {
         Ok(User::clone(&self.provider.config.caller(&claims, now())?.user))
     }
 
-    async fn token_request(&self, code: &str, verifier: &str) -> Result<http::Request<Bytes>, Failure> {
+    async fn token_request(
+        &self,
+        code: &str,
+        verifier: &str,
+        secret: Option<&str>,
+    ) -> Result<http::Request<Bytes>, Failure> {
         let discovery = self.provider.discovery().await?;
-        let secret = self.client_secret().await?;
         let client_id = self.provider.config.client_id.as_str();
         let mut request = http::Request::post(endpoint(&discovery, "token_endpoint")?)
             .header(CONTENT_TYPE, "application/x-www-form-urlencoded")
@@ -79,7 +86,7 @@ impl CodeFlow<'_> {
         ];
         let methods = discovery["token_endpoint_auth_methods_supported"].as_array();
         let takes_basic = methods.is_none_or(|methods| methods.contains(&json!("client_secret_basic")));
-        match secret.as_deref() {
+        match secret {
             Some(secret) if takes_basic => request = request.header(AUTHORIZATION, basic(client_id, secret)),
             Some(secret) => fields.extend([("client_id", client_id), ("client_secret", secret)]),
             None => fields.push(("client_id", client_id)),
@@ -108,17 +115,6 @@ fn endpoint<'a>(discovery: &'a Value, name: &str) -> Result<&'a str, Failure> {
         Failure::BadRequest(format!(
             "the identity provider has no {name} with https: sign in with a password"
         ))
-    })
-}
-
-fn refusal(answer: &Value) -> Failure {
-    Failure::Unauthenticated(match answer["error"].as_str() {
-        Some("invalid_client") => {
-            "the identity provider refuses this server: check --oidc-client-id and --oidc-client-secret-file"
-                .to_owned()
-        }
-        Some(error) => format!("the identity provider refuses the sign-in ({error}): try again"),
-        None => "the identity provider has sent no ID token".to_owned(),
     })
 }
 

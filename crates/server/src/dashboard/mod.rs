@@ -15,6 +15,7 @@ mod manual;
 mod nodes;
 mod operations;
 mod overview;
+mod provider_refusal;
 mod queries;
 mod receivers;
 mod scope;

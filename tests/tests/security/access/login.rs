@@ -28,7 +28,7 @@ impl Site {
         );
     }
 
-    fn call(&self, server: usize, path: &str, args: &[&str]) -> Value {
+    pub(super) fn call(&self, server: usize, path: &str, args: &[&str]) -> Value {
         let url = format!("https://{}/dashboard/api/{path}", self.0.addresses[server]);
         let output = Command::new("curl")
             .args(["-sk", "--noproxy", "*", "-m", "30", &url])
