@@ -30,6 +30,25 @@ impl Names<'_> {
         let own = self.0.iter().filter(|(_, name)| name.is_held_by(service));
         own.map(|(name, _)| label(name)).collect()
     }
+
+    /// The label that selects the pods of this service alone: that of its own name, unless another service has that as an alias.
+    fn exclusive_label(&self, service: &Service<'_>) -> Option<String> {
+        let own = self.0.get_key_value(&service.name);
+        let mut candidates = own.into_iter().chain(&self.0);
+        let (object, _) = candidates.find(|(_, name)| name.holders.len() == 1 && name.is_held_by(service))?;
+        Some(label(object))
+    }
+
+    /// The name of the Service with a service's stable address: `NAME-vip`, with a number if the file uses that name itself.
+    fn stable_object(&self, service: &Service<'_>) -> String {
+        let mut object = format!("{}-vip", service.name);
+        let mut number = 1;
+        while self.0.contains_key(&object) {
+            number += 1;
+            object = format!("{}-vip-{number}", service.name);
+        }
+        object
+    }
 }
 
 impl Name<'_> {
@@ -80,20 +99,20 @@ impl<'a> Converter<'a> {
     /// Adds the Service with the stable address for a name of one service, and returns its name.
     fn stable_address(&mut self, name: &Name<'_>, spec: &Json, names: &Names<'_>) -> Option<String> {
         let [service] = name.holders[..] else { return None };
-        let object = format!("{}-vip", service.name);
         let is_wanted = spec["clusterIP"] == "None"
             && service.node["deploy"]["endpoint_mode"].str() != "dnsrr"
             && !networks::keys(self.service(service.host)?).is_empty()
             && !self.runs_to_completion(service);
-        if !is_wanted || names.0.contains_key(&object) {
+        if !is_wanted {
             return None;
         }
+        let object = names.stable_object(service);
         // `replicas` is common in files for Compose, which lists all addresses.
         let is_balanced = service.node["deploy"]
             .keys()
             .any(|key| !matches!(key, "resources" | "replicas"));
         let spec = json!({
-            "selector": {label(&service.name): "true"},
+            "selector": {names.exclusive_label(service)?: "true"},
             // A cluster IP needs a port; this one is `discard`.
             "ports": [{"name": "all", "port": 9}],
             "publishNotReadyAddresses": spec["publishNotReadyAddresses"],

@@ -1,7 +1,7 @@
 //! When a stack joins the engine's networks, and what it is told when it cannot.
 
 use serde_json::{Value, json};
-use skep_api::stack::{NETWORK_OPTIONS, NETWORKS};
+use skep_api::stack::{NETWORK_OPTIONS, NETWORKS, STABLE_ADDRESS};
 use skep_deploy_compose::{ExistingNetwork, ExistingWorkload};
 
 use crate::{Fixture, compose, web};
@@ -154,5 +154,43 @@ networks: {{lan: {{{network}, ipam: {{config: [{{subnet: 192.0.2.0/24, aux_addre
         ),
     ] {
         assert!(stack(network).report().contains(problem), "{network}");
+    }
+}
+
+#[test]
+fn each_name_of_one_service_has_a_stable_address_that_leads_to_it_alone() {
+    let stack = compose(
+        "services:
+           php: {image: a, container_name: box, hostname: host, volumes: ['code:/code']}
+           proxy: {image: a, links: ['php:linked']}
+           db: {image: a}
+           db-vip: {image: a, networks: {default: {aliases: [db-vip-2]}}}
+           app: {image: a, networks: {default: {aliases: [old]}}}
+           next: {image: a, networks: {default: {aliases: [app]}}}
+volumes: {code: }",
+    );
+    let objects = stack.objects();
+    let reached = |name: &str| {
+        let headless = stack.object("Service", name);
+        let stable = headless["metadata"]["annotations"][STABLE_ADDRESS].as_str();
+        let stable = stack.object("Service", stable.unwrap_or_else(|| panic!("{name} has none")));
+        assert!(stable["spec"]["clusterIP"].is_null(), "{name}");
+        let selector = stable["spec"]["selector"].as_object().unwrap();
+        let selected = objects.iter().filter(|object| {
+            let labels = &object["spec"]["template"]["metadata"]["labels"];
+            selector.iter().all(|(key, value)| labels[key] == *value)
+        });
+        Value::from_iter(selected.map(|workload| workload["metadata"]["name"].clone()))
+    };
+    for (names, service) in [
+        ("php box host linked", "php"),
+        ("db", "db"),
+        ("db-vip db-vip-2", "db-vip"),
+        ("old", "app"),
+        ("next", "next"),
+    ] {
+        for name in names.split(' ') {
+            assert_eq!(reached(name), json!([service]), "{name}");
+        }
     }
 }

@@ -62,7 +62,12 @@ impl<'a> Names<'a> {
         let client = self.client.filter(|client| client.gets_stable_addresses)?;
         let annotation = |key, name| self.facts.get::<Service>(key)?.metadata.annotations.get(name);
         let key = ObjectKey::new(&headless.namespace, annotation(headless, STABLE_ADDRESS)?);
-        let is_wanted = match self.endpoints(&key, None)[..] {
+        let mut endpoints = self.endpoints(&key, None);
+        if endpoints.is_empty() {
+            // The slices of the two Services arrive one by one, and a client may keep the first answer for good.
+            endpoints = self.endpoints(headless, None);
+        }
+        let is_wanted = match endpoints[..] {
             [] => false,
             [only] => Some(self.facts.ipv4_of(only.address)) != client.pod.address,
             _ => annotation(&key, ALL_PORTS)? == BALANCED,
@@ -171,6 +176,15 @@ mod tests {
         assert!(resolve(&facts, "proxy", "off", "app").is_empty());
         facts.remove(Kind::Service, &ObjectKey::new("wiki", "app"));
         assert_eq!(facts.namespaces_on("edge").count(), 0);
+    }
+
+    #[test]
+    fn the_stable_address_is_answered_before_its_own_endpoints_arrive() {
+        let mut facts = stacks(&["10.244.7.1"], "true");
+        facts.remove(Kind::EndpointSlice, &ObjectKey::new("wiki", "app-vip"));
+        assert!(facts.slices(&ObjectKey::new("wiki", "app-vip")).is_empty());
+        assert_eq!(resolve(&facts, "proxy", "on", "app"), [STABLE]);
+        assert_eq!(resolve(&facts, "wiki", "app", "app"), ["10.244.7.1"]);
     }
 
     #[test]
