@@ -15,6 +15,8 @@ pub mod operation;
 pub mod output;
 mod past;
 pub mod secret_input;
+mod shell;
+mod stack_hint;
 
 pub use args::{taint::parse_taint, write::DryRunArgs};
 pub use client_command::ClientCommand;
@@ -22,3 +24,4 @@ pub use commands::stack::translate_compose_line;
 pub use failures::exit_code;
 pub use past::parse_age;
 use skep_api::duration;
+pub use stack_hint::StackHint;

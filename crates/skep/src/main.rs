@@ -16,9 +16,10 @@ mod up;
 
 use std::{pin::Pin, process::ExitCode, sync::Arc};
 
+use clap::error::ContextKind;
 use cli::{Cli, missing};
 use commands::Command;
-use skep_cli::output;
+use skep_cli::{StackHint, output};
 use skep_client::Context;
 
 /// Servers allocate thousands of small objects: the C library's allocator takes a quarter of their processor time.
@@ -41,7 +42,7 @@ fn main() -> ExitCode {
     }
     let cli = match Cli::from_args() {
         Ok(cli) => cli,
-        Err(error) => return usage(&error),
+        Err(error) => return usage(error),
     };
     if cli.command.is_daemon() || matches!(cli.command, Command::Ingress(_) | Command::Netd(_)) {
         daemon::abort_on_panic();
@@ -54,7 +55,18 @@ fn main() -> ExitCode {
             runtime.shutdown_background();
             outcome
         });
-    outcome.unwrap_or_else(|error| skep_cli::exit_code(&error))
+    outcome.unwrap_or_else(|error| failure(&error))
+}
+
+/// Prints the error of a command. In a Compose project, `skep logs web` was probably meant as `skep stack logs web`.
+fn failure(error: &anyhow::Error) -> ExitCode {
+    let code = skep_cli::exit_code(error);
+    if code != ExitCode::SUCCESS
+        && let Some(hint) = StackHint::of_process(&Cli::grouped()).filter(StackHint::fits_local_project)
+    {
+        eprintln!("tip: {hint}");
+    }
+    code
 }
 
 /// Where transparent huge pages are `always` on, as in Debian, they round each sparsely used part of the heap up to 2 MiB.
@@ -112,13 +124,22 @@ async fn run(cli: Cli) -> anyhow::Result<ExitCode> {
 }
 
 /// Prints help and version to standard output with exit code 0; anything else is an error with kubectl's exit code.
-fn usage(error: &clap::Error) -> ExitCode {
-    if let Some(instead) = missing::explain(error, std::env::args().nth(1).as_deref()) {
+fn usage(mut error: clap::Error) -> ExitCode {
+    if !error.use_stderr() {
+        return error.print().map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS);
+    }
+    let hint = StackHint::of_process(&Cli::grouped());
+    if let Some(instead) = missing::explain(&error, std::env::args().nth(1).as_deref())
+        .or_else(|| missing::explain_stack_verb(hint.as_ref()?))
+    {
         eprintln!("error: {instead}");
         return ExitCode::FAILURE;
     }
-    match error.print() {
-        Ok(()) if !error.use_stderr() => ExitCode::SUCCESS,
-        _ => ExitCode::FAILURE,
+    missing::withhold_reset(&mut error);
+    error.print().ok();
+    let is_typo = error.get(ContextKind::SuggestedSubcommand).is_some();
+    if let Some(hint) = hint.filter(|hint| !is_typo || hint.fits_local_project()) {
+        eprintln!("\ntip: {hint}");
     }
+    ExitCode::FAILURE
 }

@@ -1,6 +1,7 @@
-//! Explains which command to use instead of those that skep lacks: kubectl's, and likely guesses.
+//! Explains which command to use instead of those that skep lacks: kubectl's, Compose's, and likely guesses.
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
+use skep_cli::StackHint;
 
 const COMMANDS: &[(&str, &str)] = &[
     (
@@ -12,6 +13,10 @@ const COMMANDS: &[(&str, &str)] = &[
         "`skep user add` issues certificates, and `kubectl certificate` works with skep's config",
     ),
     (
+        "history",
+        "`skep app history NAME` lists the releases of a stack or an application, and `skep rollout history` those of a workload",
+    ),
+    (
         "kustomize",
         "`skep apply -k DIRECTORY` applies a kustomization; with `--dry-run=client -o yaml` it prints the result",
     ),
@@ -20,13 +25,30 @@ const COMMANDS: &[(&str, &str)] = &[
         "`kubectl proxy` works with skep's config, and `skep dashboard` opens the dashboard",
     ),
     (
+        "rollback",
+        "`skep app rollback NAME` takes a stack or an application back, and `skep rollout undo` a workload",
+    ),
+    (
         "stack history",
-        "`skep app history NAME -n NAME` lists the releases of a stack",
+        "`skep app history NAME` lists the releases of a stack",
     ),
     (
         "stack rollback",
-        "`skep app rollback NAME -n NAME` takes a stack back to its former release",
+        "`skep app rollback NAME` takes a stack back to its former release",
     ),
+];
+
+/// The verbs of `skep stack` that have a counterpart outside of stacks.
+const COUNTERPARTS: &[(&str, &str)] = &[
+    ("deploy", "skep apply"),
+    ("images", "skep image ls"),
+    ("list", "skep get"),
+    ("ls", "skep get"),
+    ("ps", "skep get pods"),
+    ("remove", "skep delete"),
+    ("restart", "skep rollout restart"),
+    ("rm", "skep delete"),
+    ("services", "skep get services"),
 ];
 
 /// The explanation for a listed command; `None` for other errors. `first` is the first word on the command line.
@@ -43,6 +65,28 @@ pub(crate) fn explain(error: &clap::Error, first: Option<&str>) -> Option<String
     };
     let (_, instead) = COMMANDS.iter().find(|(known, _)| *known == typed)?;
     Some(format!("skep has no command `{typed}`: {instead}"))
+}
+
+/// The explanation for a command that only `skep stack` or Compose has.
+pub(crate) fn explain_stack_verb(hint: &StackHint) -> Option<String> {
+    let typed = hint.missing_command()?;
+    let counterpart = COUNTERPARTS.iter().find(|(verb, _)| *verb == typed);
+    let otherwise = counterpart.map(|(_, command)| format!("; otherwise `{command}`"));
+    Some(format!(
+        "skep has no command `{typed}`: {hint}{}",
+        otherwise.unwrap_or_default()
+    ))
+}
+
+/// Takes `reset` out of the parser's suggestions: it resembles `restart` and `restore`, and removes skep from the machine.
+pub(crate) fn withhold_reset(error: &mut clap::Error) {
+    if let Some(ContextValue::Strings(mut similar)) = error.get(ContextKind::SuggestedSubcommand).cloned() {
+        similar.retain(|name| name != "reset");
+        error.remove(ContextKind::SuggestedSubcommand);
+        if !similar.is_empty() {
+            error.insert(ContextKind::SuggestedSubcommand, ContextValue::Strings(similar));
+        }
+    }
 }
 
 #[cfg(test)]

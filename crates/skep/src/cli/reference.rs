@@ -24,8 +24,9 @@ const CONVENTIONS: &str = "
   `stack deploy`, `stack up` and `upgrade status`.
 - `--timeout 5m` ends the wait with exit code 1; it does not imply `--wait`. `0` means no limit, except that `skep wait --timeout 0` checks once, as kubectl does.
 - `stack rm` and `app rm` erase volumes only with `--volumes` or its synonym `--delete-claims`. So does `stack down -v`. They do not ask: try `--dry-run` first.
-- A stack is in the namespace of its name, and accepts no other `-n`. Without `-n`, `app status`, `history` and `diff` look in the
-  current namespace, and then in that of the application's name.
+- A stack is in the namespace of its name, and accepts no other `-n`. Without `-n`, `app status`, `history`, `diff`, `sync` and `rollback`
+  look in the current namespace, and then in that of the application's name. `app rm` stays in the current one. If the application is
+  elsewhere, the error has the command for that namespace.
 - `skep chart` passes `-o`, `--dry-run`, `--wait` and `--timeout` to Helm, and `stack run` passes them to the container.
 
 ## Global flags

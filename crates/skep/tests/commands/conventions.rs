@@ -163,6 +163,116 @@ fn a_stack_and_its_application_are_read_with_or_without_their_namespace() {
 }
 
 #[test]
+fn a_stack_is_rolled_back_without_its_namespace_and_removed_only_with_it() {
+    let cluster = with_shop();
+    cluster.write("next.yaml", "services: {web: {image: 'web:2'}}");
+    cluster.ok("stack deploy -c compose.yaml -c next.yaml shop");
+    cluster.ok("app rollback shop --wait=false");
+    cluster.ok("app sync shop --wait=false");
+    assert!(
+        cluster
+            .ok("get statefulset web -n shop -o yaml")
+            .contains("image: web:1")
+    );
+    cluster.ok("create rolebinding dev --clusterrole=edit --user=dev -n shop");
+    for line in ["app rm shop --dry-run", "app rm shop --dry-run --as dev"] {
+        let error = cluster.fails(line);
+        assert!(error.contains(&format!("`skep {line} -n shop`")), "{error}");
+    }
+}
+
+#[test]
+fn an_application_in_any_other_namespace_gets_its_command() {
+    let cluster = Cluster::start();
+    cluster.ok("create namespace north");
+    cluster.write(
+        "app.yaml",
+        "{apiVersion: skep.io/v1, kind: Application, metadata: {name: till}}",
+    );
+    cluster.ok("apply -f app.yaml -n north");
+    for verb in ["status", "history", "diff", "sync", "rollback", "rm"] {
+        let error = cluster.skep(&format!("app {verb} till")).err;
+        assert!(
+            error.contains(&format!("`skep app {verb} till -n north`")),
+            "{error}"
+        );
+    }
+}
+
+#[test]
+fn a_command_of_compose_without_the_word_stack_leads_to_the_one_with_it() {
+    let cluster = with_shop();
+    for line in [
+        "ps",
+        "down -v",
+        "restart web",
+        "stop",
+        "start web",
+        "kill web",
+        "pull",
+        "build",
+        "images",
+        "ls",
+        "port web 80",
+        "up -d",
+        "up --build web",
+        "exec web id",
+        "exec web -- id",
+        "run --rm web sh",
+        "scale web=2",
+        "top",
+        "config",
+        "logs",
+        "logs -f web",
+        "cp web:/etc/hosts .",
+        "-f compose.yaml up -d",
+        "-p shop ps",
+        "-n shop restart web",
+    ] {
+        for program in ["", "compose", "docker compose", "docker-compose"] {
+            let error = cluster.fails(&format!("{program} {line}"));
+            assert!(
+                error.contains(&format!("`skep stack {line}`")),
+                "{program} {line}: {error}"
+            );
+            assert!(!error.contains("reset"), "{error}");
+        }
+    }
+    for (line, advice) in [
+        ("compose", "`skep stack`"),
+        ("pause web", "use `stop` and `start`"),
+        ("up --no-start", "use `pull` and `build`"),
+        ("rm web", "removes a whole stack"),
+        ("restart deployment/web", "`skep rollout restart`"),
+        ("rollback shop", "`skep app rollback NAME`"),
+    ] {
+        let error = cluster.fails(line);
+        assert!(error.contains(advice), "{line}: {error}");
+    }
+}
+
+#[test]
+fn other_mistakes_lead_neither_to_stacks_nor_to_reset() {
+    let cluster = with_shop();
+    for line in [
+        "logs other",
+        "up --lisen x",
+        "gte pods",
+        "config vew",
+        "get nothing",
+        "wait",
+        "restrat",
+        "restore",
+    ] {
+        let error = cluster.fails(line);
+        assert!(
+            !error.contains("skep stack") && !error.contains("reset"),
+            "{line}: {error}"
+        );
+    }
+}
+
+#[test]
 fn a_user_of_one_namespace_finds_the_stack_and_its_application() {
     let cluster = with_shop();
     cluster.ok("create rolebinding dev --clusterrole=edit --user=dev -n shop");

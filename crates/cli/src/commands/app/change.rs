@@ -9,6 +9,7 @@ use skep_deploy::{
     release::InstallOptions,
 };
 
+use super::locate::{check_is_not_elsewhere, own_namespace};
 use crate::args::{consent::ConsentArgs, wait::WaitArgs, write::DryRunArgs};
 
 /// The flags for pruning the objects that a release drops; to be flattened into a command's arguments.
@@ -126,6 +127,8 @@ impl ProgressArgs {
 }
 
 pub(super) async fn sync(args: &SyncArgs, ctx: &Context) -> anyhow::Result<()> {
+    let own = own_namespace(ctx, &args.name).await?;
+    let ctx = own.as_ref().unwrap_or(ctx);
     let app = app::get(ctx, &args.name).await?;
     let options = args.options();
     if app.spec.source.is_none() {
@@ -149,6 +152,8 @@ pub(super) async fn roll_back(
     RollbackArgs { common, release }: &RollbackArgs,
     ctx: &Context,
 ) -> anyhow::Result<()> {
+    let own = own_namespace(ctx, &common.name).await?;
+    let ctx = own.as_ref().unwrap_or(ctx);
     let app = app::get(ctx, &common.name).await?;
     let options = common.options();
     if app.spec.source.is_some() && !common.dry_run.is_on() {
@@ -158,6 +163,7 @@ pub(super) async fn roll_back(
 }
 
 pub(super) async fn remove(args: &RemoveArgs, ctx: &Context) -> anyhow::Result<()> {
+    check_is_not_elsewhere(ctx, &args.name).await?;
     let app = app::get(ctx, &args.name).await?;
     let pruning = args.data.pruning();
     if args.dry_run.is_on() {

@@ -2,6 +2,7 @@
 
 mod add;
 mod change;
+mod locate;
 mod rendering;
 mod replacement;
 mod show;

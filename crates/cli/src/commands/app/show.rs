@@ -6,13 +6,12 @@ use clap::Args;
 use serde_json::{Value, json};
 use skep_api::{Application, ApplicationRelease, Condition, Kind, duration};
 use skep_client::{
-    Context, ResourceId,
-    errors::if_permitted,
-    live,
+    Context, ResourceId, live,
     reads::{self, Listing},
 };
 use skep_deploy::app;
 
+use super::locate::own_namespace;
 use crate::{
     commands::{
         ca::now,
@@ -147,23 +146,6 @@ pub(super) async fn diff(args: &DiffArgs, ctx: &Context) -> ExitCode {
         .inspect_err(failures::report)
         .unwrap_or(EXIT_ERROR)
         .into()
-}
-
-/// A context in the namespace of the application's name, where a stack has it, if `-n` is absent and the current namespace has no
-/// such application. Only for reading: a repeated `app rm` must not go on to another namespace.
-async fn own_namespace(ctx: &Context, name: &str) -> anyhow::Result<Option<Context>> {
-    let current = ResourceId::new(Kind::Application, ctx.namespace(), name);
-    if ctx.namespace_is_given()
-        || if_permitted(reads::find(ctx, &current).await)?
-            .flatten()
-            .is_some()
-    {
-        return Ok(None);
-    }
-    let own = ResourceId::new(Kind::Application, name, name);
-    // After a refusal, the error about the current namespace is the useful one.
-    let exists = matches!(reads::find(ctx, &own).await, Ok(Some(_)));
-    Ok(exists.then(|| ctx.with_default_namespace(name)))
 }
 
 fn entry(app: &Application) -> Value {

@@ -11,7 +11,7 @@ use serde_json::Value;
 use skep_client::Context;
 use skep_deploy_convert::{Notes, Options, Repository};
 
-use crate::{failures::Failures, manifests::FileArgs, output};
+use crate::{failures::Failures, manifests::FileArgs, output, shell::quoted};
 
 /// Without `--namespace`. An account of an administrator does not belong into `default`.
 const NAMESPACE: &str = "gitops";
@@ -108,17 +108,5 @@ impl ApplicationArgs {
             target: self.target.clone(),
             namespace: ctx.options().namespace.as_deref().unwrap_or(NAMESPACE).to_owned(),
         }
-    }
-}
-
-/// For a shell.
-fn quoted(word: &str) -> String {
-    if word
-        .chars()
-        .all(|c| c.is_ascii_alphanumeric() || "@:/._-".contains(c))
-    {
-        word.to_owned()
-    } else {
-        format!("'{}'", word.replace('\'', r"'\''"))
     }
 }
