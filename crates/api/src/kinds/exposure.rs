@@ -16,6 +16,10 @@ pub enum Exposure {
 impl Exposure {
     /// The condition of a Service that shows whether it is reached from outside.
     pub const CONDITION: &'static str = "AddressAssigned";
+    /// A reason why that is false: another Service has one of its ports.
+    pub const PORT_TAKEN: &str = "PortTaken";
+    /// A reason why that is false: it publishes a service of a stack that is stopped.
+    pub const STOPPED: &str = "Stopped";
 
     /// The condition of a Service at the nodes' addresses that lists the ports which it has even where a program of the machine
     /// listens: its message ends with their [labels](ServicePort::label).

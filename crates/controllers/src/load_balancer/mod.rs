@@ -6,6 +6,7 @@ mod metallb;
 pub(crate) mod nodes;
 mod pool;
 mod service;
+mod stacks;
 
 pub(crate) use free_addresses::FreeAddresses;
 pub(crate) use metallb::MetallbPoolController;

@@ -21,6 +21,7 @@ use super::{
     free_addresses::FreeAddresses,
     metallb::{self, FORMAT_POLL},
     nodes::{self, listed},
+    stacks,
 };
 use crate::{Context, Controller, EventNote, Reconciled, events::is_recorded, pods::versions};
 
@@ -63,6 +64,9 @@ impl Controller for LoadBalancerController {
                 }));
             }
             return keys;
+        }
+        if let Some(published) = stacks::woken_by(event) {
+            return vec![published];
         }
         let is_pool = versions::<AddressPool>(event)
             .is_some_and(|(before, after)| before.map(|pool| &pool.spec) != after.map(|pool| &pool.spec));
@@ -163,6 +167,7 @@ fn warnings(state: &State, service: &Service, outcome: &Outcome) -> Vec<EventNot
     notes.retain(|note| !is_recorded(state, note));
     let known = Condition::find(&service.status.conditions, Exposure::CONDITION);
     if let Outcome::Pending(reason, message) = outcome
+        && *reason != Exposure::STOPPED
         && known.is_none_or(|known| known.message != *message)
     {
         notes.push(note(reason, message));
@@ -292,6 +297,12 @@ fn outcome(ctx: &Context<'_>, service: &Service) -> Outcome {
 
 /// Its ports at the addresses of all nodes, where no other Service has them.
 fn at_nodes(state: &State, service: &Service) -> Outcome {
+    if stacks::is_stopped(state, service) {
+        return Outcome::Pending(
+            Exposure::STOPPED,
+            "its service is stopped, so its ports are free".to_owned(),
+        );
+    }
     let key = service.key();
     let is_reserved = |port: &ServicePort| reserved_port(port.protocol, port.port).is_some();
     // With further ports, nodes serve those alone.
@@ -302,7 +313,7 @@ fn at_nodes(state: &State, service: &Service) -> Outcome {
             "port {} of the nodes belongs to skep: choose another port, or add an AddressPool",
             port.label()
         );
-        return Outcome::Pending("PortTaken", message);
+        return Outcome::Pending(Exposure::PORT_TAKEN, message);
     }
     for port in &service.spec.ports {
         let number = u16::try_from(port.port).unwrap_or_default();
@@ -316,11 +327,11 @@ fn at_nodes(state: &State, service: &Service) -> Outcome {
             let message = format!(
                 "{protocol} {number} of the nodes belongs to Service {holder}: choose another port, or add an AddressPool"
             );
-            return Outcome::Pending("PortTaken", message);
+            return Outcome::Pending(Exposure::PORT_TAKEN, message);
         }
     }
     if let Some(message) = proxy_ports::conflict(state, service) {
-        return Outcome::Pending("PortTaken", message);
+        return Outcome::Pending(Exposure::PORT_TAKEN, message);
     }
     let mut addresses = nodes::addresses(state);
     addresses.retain(|address| service.families().contains(&IpFamily::of(*address)));

@@ -4,11 +4,12 @@ use std::fmt::Write as _;
 
 use expect_test::expect;
 use skep_api::{
-    AddressPool, Exposure, Ingress, IngressClass, Node, NodeAddress, NodeAddressType, NodeIngress, Service,
-    ServiceType,
+    AddressPool, Deployment, Exposure, Ingress, IngressClass, Node, NodeAddress, NodeAddressType,
+    NodeIngress, Service, ServiceType,
+    marks::{SERVICE, STACK, STOPPED},
 };
 use skep_state::Propagation;
-use skep_test_kit::{ServiceBuilder, service};
+use skep_test_kit::{ServiceBuilder, deployment, service};
 
 use crate::sim::Sim;
 
@@ -78,6 +79,39 @@ fn without_a_pool_all_nodes_answer_and_each_port_is_one_services() {
     sim.edit::<Service>("second", |second| second.spec.r#type = ServiceType::ClusterIP);
     sim.settle();
     assert!(reported(&sim).contains("second at []\n"), "{}", reported(&sim));
+}
+
+#[test]
+fn a_stopped_service_of_a_stack_frees_its_port_and_does_not_take_it_back() {
+    let mut sim = cluster();
+    sim.create(deployment("web", 1));
+    sim.create(
+        balanced("web-published", 8080)
+            .label(STACK, "default")
+            .label(SERVICE, "web"),
+    );
+    sim.settle();
+    sim.create(balanced("other", 8080));
+    let holders = |sim: &mut Sim| {
+        sim.settle();
+        let open = sim
+            .state
+            .list::<Service>(None)
+            .filter(|one| !one.status.load_balancer.ingress.is_empty());
+        Vec::from_iter(open.map(|one| one.metadata.name.clone()))
+    };
+    assert_eq!(holders(&mut sim), ["web-published"]);
+    sim.edit::<Deployment>("web", |web| {
+        web.metadata
+            .annotations
+            .insert(STOPPED.to_owned(), "1".to_owned());
+        web.spec.replicas = 0;
+    });
+    assert_eq!(holders(&mut sim), ["other"]);
+    sim.edit::<Deployment>("web", |web| web.spec.replicas = 1);
+    assert_eq!(holders(&mut sim), ["other"]);
+    sim.delete::<Service>("other", Propagation::Background);
+    assert_eq!(holders(&mut sim), ["web-published"]);
 }
 
 #[test]
