@@ -70,7 +70,7 @@ interface ContainerStatus {
   name: string;
   containerID?: string;
   restartCount?: number;
-  state?: { waiting?: { reason?: string; message?: string } };
+  state?: { running?: object; waiting?: { reason?: string; message?: string } };
 }
 
 export interface Pod extends ApiObject {

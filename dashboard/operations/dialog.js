@@ -8,6 +8,7 @@ import { confirmationField } from "../forms.js";
 import { failure, prose } from "../widgets.js";
 import { cancel, progressOf, start } from "./client.js";
 import { outputBox, outputLines } from "./output.js";
+import { parsePlan, planTable } from "./plan.js";
 
 /**
  * @typedef {object} Proposal
@@ -60,10 +61,7 @@ export function checkbox(label, checked = false) {
 
 /** The options of a release. As the commands do, it prunes objects unless they are a stack's. @param {boolean} isStack */
 export function policyOptions(isStack) {
-  const prune = checkbox(
-    `Remove ${isStack ? "services" : "objects"} that the files no longer have (--prune)`,
-    !isStack,
-  );
+  const prune = checkbox(`Remove ${isStack ? "services" : "objects"} that the files no longer have`, !isStack);
   const rollBack = checkbox("Roll back if it does not become healthy");
   return {
     element: h("div", {}, prune.element, rollBack.element),
@@ -74,6 +72,7 @@ export function policyOptions(isStack) {
 
 class JobDialog {
   #output = outputBox("Output");
+  #steps = h("div", { class: "plan" });
   #status = h("div", { class: "stack", role: "status" });
   #confirmation = h("div", { class: "stack" });
   #close = h("button", { type: "button", autofocus: true, onclick: () => this.#element.close() }, "Close");
@@ -87,7 +86,16 @@ class JobDialog {
 
   /** @param {string} title @param {Child} [question] */
   constructor(title, question) {
-    update(this.#form, h("h1", {}, title), question, this.#output, this.#status, this.#confirmation, this.#buttons);
+    update(
+      this.#form,
+      h("h1", {}, title),
+      question,
+      this.#steps,
+      this.#output,
+      this.#status,
+      this.#confirmation,
+      this.#buttons,
+    );
     this.#element.ariaLabel = title;
     document.querySelector("main")?.append(this.#element);
     this.#element.showModal();
@@ -141,6 +149,7 @@ class JobDialog {
   async #watch(starting, text) {
     this.#current = starting;
     this.#output.replaceChildren();
+    this.#steps.replaceChildren();
     this.#say("busy", text);
     try {
       for await (const job of progressOf((await starting).id)) {
@@ -159,7 +168,10 @@ class JobDialog {
   #print({ output, result, isCut }) {
     const box = this.#output;
     const atEnd = box.scrollHeight - box.scrollTop - box.clientHeight < 40;
-    update(box, outputLines(`${isCut ? "Warning: the start of this output was not kept\n" : ""}${output}${result}`));
+    const plan = parsePlan(result);
+    update(this.#steps, plan && planTable(plan));
+    const text = plan ? output.replace("Nothing was changed (dry run)\n", "") : output + result;
+    update(box, outputLines(`${isCut ? "Warning: the start of this output was not kept\n" : ""}${text}`));
     if (atEnd) box.scrollTop = box.scrollHeight;
   }
 

@@ -20,7 +20,7 @@ export function outputBox(label, text = "") {
 /** Unchanged objects are only counted, and the dialog says once that a plan changes nothing. @param {string} text */
 export function outputLines(text) {
   const all = text ? text.trimEnd().replaceAll(" (dry run)", "").split("\n") : [];
-  const lines = all.filter((line) => !/^[\w.]+\/\S+ unchanged$/.test(line));
+  const lines = all.filter((line) => !/^([\w.]+\/\S+|(services?|volume|ports?) .*) unchanged$/.test(line));
   if (lines.length < all.length) lines.push(`${count(all.length - lines.length, "object")} unchanged`);
   return lines.map((line) => h("div", { class: MARKS.find(([pattern]) => pattern.test(line))?.[1] }, line || " "));
 }

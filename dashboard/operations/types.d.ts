@@ -20,19 +20,32 @@ interface Upload {
   policy: Policy;
 }
 
+/** An empty text is the command's default. */
+interface Git {
+  app: AppName;
+  url: string;
+  branch: string;
+  path: string;
+  username: string;
+  password: string;
+  account: string | null;
+}
+
 export type Action =
   | { deployStack: Upload }
   | { deployManifests: Upload }
   | { installBundle: { app: AppName; upload: string; key: string; policy: Policy } }
+  | { addGit: Git }
   | { edit: { app: AppName; version: string; texts: Record<string, string>; policy: Policy } }
   | { updateImages: { app: AppName } }
   | { control: { stack: string; verb: string; service?: string } }
   | { sync: { app: AppName } }
-  | { rollBack: { app: AppName; release: number; dryRun: boolean } }
+  | { rollBack: { app: AppName; release: number; withData: boolean; dryRun: boolean } }
   | { remove: { app: AppName; deleteClaims: boolean; dryRun: boolean } }
   | { drain: { node: string; force: boolean; deleteEmptydirData: boolean; dryRun: boolean } }
   | { invite: { role: string } }
   | { backUp: { schedule: string } }
+  | { setUpBackups: { directory: string; password: string } }
   | { restore: { schedule: string; backup: string; namespace: string; replace: boolean; dryRun: boolean } };
 
 /** The argument and the answer of each query. */
@@ -52,6 +65,43 @@ export interface Job {
   bytes: number;
   isCut: boolean;
   result: string;
+}
+
+/** The result of a dry run, as `-o json` prints it. */
+export interface Plan {
+  steps: Step[];
+  warnings: string[];
+  notes: string[];
+}
+
+export interface Step {
+  action:
+    | "stop"
+    | "create"
+    | "change"
+    | "unchanged"
+    | "replace"
+    | "run"
+    | "copy"
+    | "start"
+    | "restart"
+    | "wait"
+    | "delete"
+    | "keep"
+    | "refused";
+  subject: string;
+  wave?: string;
+  restarts: string[];
+  data: string[];
+  erases: string[];
+  reason?: string;
+  awaits?: "deleteClaims" | "deleteDefinitions";
+  details: {
+    field?: { field: string; before: string; after: string };
+    warning?: string;
+    part?: { action: string; name: string };
+  }[];
+  isMinor: boolean;
 }
 
 export interface ListedJob {

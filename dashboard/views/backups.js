@@ -13,7 +13,8 @@ import { badge, card, empty, failure, heading, link, muted, table } from "../wid
 
 /** @param {Visit} visit */
 export async function backupsView({ namespace, signal }) {
-  const [mayRequest, mayRead, mayRestore] = await Promise.all([
+  const [mayCreate, mayRequest, mayRead, mayRestore] = await Promise.all([
+    may("create", { kind: "BackupSchedule", name: "" }),
     may("patch", { kind: "BackupSchedule", name: "" }),
     may("get", { kind: "Secret", namespace: "kube-system", name: "" }),
     may("create", { kind: "PersistentVolumeClaim", namespace, name: "" }),
@@ -29,10 +30,35 @@ export async function backupsView({ namespace, signal }) {
   const load = async () => {
     /** @type {List<BackupSchedule>} */
     const { items } = await list("BackupSchedule", "");
-    if (items.length === 0) return card("", empty("Nothing is backed up: the cluster has no BackupSchedule."));
+    if (items.length === 0) {
+      const button = mayCreate && h("div", { class: "buttons" }, h("button", { onclick: setUp }, "Set up backups"));
+      return card("", empty("Nothing is backed up."), button);
+    }
     return items.map((one) => card("", summary(one, mayRequest), mayRead && one.status?.lastAttempt && backups(one)));
   };
   return [heading("Backups"), live(signal, load)];
+}
+
+async function setUp() {
+  const directory = h("input", { required: true, pattern: "/.*", title: "A whole path", autocapitalize: "off" });
+  const [password, again] = [0, 1].map(() =>
+    h("input", { type: "password", required: true, autocomplete: "new-password" }),
+  );
+  const content = [
+    field(
+      "Directory",
+      directory,
+      "Of the server, on another disk than the data. All stacks are saved there at 3:00 UTC.",
+    ),
+    field("Password", password, "Keep it away from this machine: nobody can read the backups without it."),
+    field("The same again", again),
+  ];
+  const submit = async () => {
+    if (password.value !== again.value) throw new Error("The two passwords differ.");
+  };
+  const title = "Set up backups";
+  if (!(await dialog({ title, content, action: "Back up now and nightly", submit }))) return;
+  await showJob(title, start(title, { setUpBackups: { directory: directory.value.trim(), password: password.value } }));
 }
 
 /** The backups of each schedule, or why they cannot be listed. A repository is slow, so it is read once after each attempt. */
@@ -96,7 +122,7 @@ function backupTable(schedule, backups, mayRestore, namespace) {
 async function restore(schedule, backup, suggested) {
   const known = (await list("Namespace", "").catch(ifForbidden))?.items ?? [];
   const input = h("input", { required: true, value: suggested, list: "namespaces", autocapitalize: "off" });
-  const replace = checkbox("Revert existing data to the backup's (--replace)");
+  const replace = checkbox("Revert existing data to the backup's");
   const content = [
     field(
       "Stack or namespace",

@@ -37,16 +37,38 @@ export function terminalTab(signal, pod) {
   /** @type {Terminal | undefined} */
   let terminal;
   const onclick = () => {
-    const parameters = new URLSearchParams({ container: container.value, stdin: "true", stdout: "true", tty: "true" });
-    for (const word of SHELL) parameters.append("command", word);
     terminal?.close();
-    terminal = new Terminal(place, openChannels(`${pathOf(referenceTo(pod), "exec")}?${parameters}`));
+    terminal = startShell(place, pod, container.value);
   };
   signal.addEventListener("abort", () => terminal?.close());
   return [
     h("div", { class: "controls" }, container, h("button", { class: "primary", onclick }, "Start a shell")),
     place,
   ];
+}
+
+/** Opens a shell over the page, until its dialog is closed. @param {Pod} pod @param {string} container */
+export function shellDialog(pod, container) {
+  const place = h("div", { class: "stack" });
+  const title = `Shell in ${container}`;
+  const element = h("dialog", { class: "job shell", "aria-label": title });
+  const close = h("button", { type: "button", onclick: () => element.close() }, "Close");
+  element.append(h("div", { class: "stack" }, h("h1", {}, title), place, h("div", { class: "buttons" }, close)));
+  document.querySelector("main")?.append(element);
+  element.showModal();
+  const terminal = startShell(place, pod, container);
+  element.onclose = () => {
+    terminal.close();
+    element.remove();
+  };
+  addEventListener("hashchange", () => terminal.close(), { once: true });
+}
+
+/** @param {HTMLElement} place @param {Pod} pod @param {string} container */
+function startShell(place, pod, container) {
+  const parameters = new URLSearchParams({ container, stdin: "true", stdout: "true", tty: "true" });
+  for (const word of SHELL) parameters.append("command", word);
+  return new Terminal(place, openChannels(`${pathOf(referenceTo(pod), "exec")}?${parameters}`));
 }
 
 class Terminal {

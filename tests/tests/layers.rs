@@ -56,7 +56,7 @@ const AGENT: &[&str] = &[
 ];
 
 /// Crates without side effects: the same input gives the same output.
-const PURE: [&str; 18] = [
+const PURE: [&str; 19] = [
     "access",
     "admission",
     "admission-pod-security",
@@ -64,6 +64,7 @@ const PURE: [&str; 18] = [
     "cel",
     "controllers",
     "deploy-compose",
+    "deploy-plan",
     "deploy-pull-plan",
     "jsonpath",
     "net-gateway",

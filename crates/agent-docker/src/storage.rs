@@ -8,7 +8,7 @@ use bollard::{
         ContainerCreateBody, HostConfig, Mount, MountType, MountVolumeOptions,
         MountVolumeOptionsDriverConfig, VolumeCreateRequest,
     },
-    query_parameters::{CreateContainerOptions, RemoveVolumeOptions},
+    query_parameters::{CreateContainerOptions, ListContainersOptionsBuilder, RemoveVolumeOptions},
 };
 use futures::{StreamExt, TryStreamExt};
 use skep_agent_runtime::{
@@ -45,6 +45,14 @@ impl EngineStorage for Docker {
             Err(failure) if error::is_not_found(&failure) => Ok(false),
             found => found.map(|_| true).map_err(error::from),
         }
+    }
+
+    async fn is_volume_busy(&self, name: &str) -> Result<bool, RuntimeError> {
+        // Without `all`, Docker lists the containers that run, restart or are paused.
+        let filters = [("volume", vec![name])].into();
+        let options = ListContainersOptionsBuilder::new().filters(&filters).build();
+        let found = self.client().await?.list_containers(Some(options)).await;
+        Ok(!found.map_err(error::from)?.is_empty())
     }
 
     async fn locate_volume(&self, name: &str) -> Result<Option<VolumeLocation>, RuntimeError> {

@@ -44,6 +44,9 @@ pub trait EngineStorage: Send + Sync {
     /// True if the volume exists.
     async fn has_volume(&self, name: &str) -> Result<bool, RuntimeError>;
 
+    /// True if a container that has not ended mounts the volume.
+    async fn is_volume_busy(&self, name: &str) -> Result<bool, RuntimeError>;
+
     /// Where the node has the volume's files; `None` if the volume does not exist.
     async fn locate_volume(&self, name: &str) -> Result<Option<VolumeLocation>, RuntimeError>;
 

@@ -90,6 +90,24 @@ impl Context {
         )
     }
 
+    /// The same connection, with another receiver of its output.
+    #[must_use]
+    pub fn with_reporter(&self, reporter: Arc<dyn Reporter>) -> Self {
+        Self {
+            options: self.options.clone(),
+            reporter,
+            ..self.with_default_namespace(&self.namespace)
+        }
+    }
+
+    /// See [`Reporter::plan`].
+    ///
+    /// # Errors
+    /// If it cannot be written.
+    pub fn print_plan(&self, text: &str, json: &dyn Fn() -> String) -> anyhow::Result<()> {
+        self.reporter.plan(text, json)
+    }
+
     /// The same connection, as if the context had this namespace and `--namespace` was not given.
     #[must_use]
     pub fn with_default_namespace(&self, namespace: &str) -> Self {
@@ -192,6 +210,11 @@ impl Context {
     /// Reports progress or advice: a line without its end.
     pub fn note(&self, line: impl Display) {
         self.reporter.note(&line.to_string());
+    }
+
+    /// See [`Reporter::takes_flags`].
+    pub fn takes_flags(&self) -> bool {
+        self.reporter.takes_flags()
     }
 
     /// See [`Reporter::redact`].

@@ -9,8 +9,6 @@ pub mod discovery;
 pub mod documents;
 pub mod errors;
 pub mod format;
-mod header;
-mod id;
 pub mod live;
 mod local;
 pub mod members;
@@ -27,7 +25,6 @@ pub mod writes;
 
 pub use connection::{Authorization, Connection};
 pub use context::{Client, Context, MESSAGE_BYTES_MAX, Options};
-pub use header::Header;
-pub use id::{ResourceId, qualified_singular};
 pub use networks::{LocalNetwork, local_networks};
 pub use reporter::{Meter, Reporter, metered};
+pub use skep_proto::{Header, ResourceId, qualified_singular};

@@ -12,8 +12,21 @@ pub trait Reporter: Debug + Send + Sync {
     /// If they cannot be written; that ends most operations.
     fn print(&self, text: &str) -> anyhow::Result<()>;
 
+    /// A plan, for people and as JSON.
+    ///
+    /// # Errors
+    /// As [`Self::print`].
+    fn plan(&self, text: &str, _json: &dyn Fn() -> String) -> anyhow::Result<()> {
+        self.print(text)
+    }
+
     /// A line of progress, advice or warning, without its end.
     fn note(&self, line: &str);
+
+    /// True if the reader can repeat the command with other flags.
+    fn takes_flags(&self) -> bool {
+        true
+    }
 
     /// The start of a transfer.
     fn meter(&self, label: &str) -> Meter;

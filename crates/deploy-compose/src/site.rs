@@ -11,6 +11,8 @@ pub struct Site {
     pub node: Option<String>,
     /// The Docker volumes of that node.
     pub volumes: BTreeSet<String>,
+    /// The Docker volumes to take over on other nodes, each with its node.
+    pub remote_volumes: BTreeMap<String, String>,
     /// The claims in the stack's namespace, by name.
     pub claims: BTreeMap<String, ExistingClaim>,
     /// The services that run under skep, or have containers of Compose or Swarm, by the names of their objects.

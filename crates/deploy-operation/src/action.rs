@@ -24,6 +24,8 @@ pub enum Action {
     DeployManifests(Upload),
     /// `skep bundle install`.
     InstallBundle(Bundle),
+    /// `skep app add --git`.
+    AddGit(Git),
     /// Deploys the last release with other files or values.
     Edit(Edit),
     /// Deploys the last release of a stack with the images that its tags mean now.
@@ -36,6 +38,8 @@ pub enum Action {
     RollBack {
         app: AppName,
         release: u32,
+        #[serde(default)]
+        with_data: bool,
         dry_run: bool,
     },
     /// `skep app rm`.
@@ -55,8 +59,29 @@ pub enum Action {
     Invite { role: Role },
     /// `skep backup now`.
     BackUp { schedule: Name },
+    /// `skep stack backup --nightly`.
+    SetUpBackups { directory: String, password: String },
     /// `skep backup restore`.
     Restore(Restore),
+}
+
+impl Action {
+    /// True if it reads a backup.
+    pub fn restores(&self) -> bool {
+        matches!(self, Self::Restore(_) | Self::RollBack { with_data: true, .. })
+    }
+
+    /// True for the dry run of a release or a removal. Its result is the plan as JSON.
+    pub fn prints_steps(&self) -> bool {
+        match self {
+            Self::DeployStack(Upload { policy, .. })
+            | Self::DeployManifests(Upload { policy, .. })
+            | Self::InstallBundle(Bundle { policy, .. })
+            | Self::Edit(Edit { policy, .. }) => policy.dry_run,
+            Self::RollBack { dry_run, .. } | Self::Remove { dry_run, .. } => *dry_run,
+            _ => false,
+        }
+    }
 }
 
 /// How a release is installed.
@@ -95,6 +120,26 @@ pub struct Bundle {
     pub key: String,
     /// How it is installed.
     pub policy: Policy,
+}
+
+/// A repository for the cluster to follow. An empty text is the command's default.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Git {
+    /// A new application, or one that gets this source.
+    pub app: AppName,
+    /// As for `git clone`.
+    pub url: String,
+    /// The branch to follow.
+    pub branch: String,
+    /// The directory within the repository.
+    pub path: String,
+    /// For a private repository.
+    pub username: String,
+    /// It is stored in the Secret `NAME-git`.
+    pub password: String,
+    /// The ServiceAccount that installs; `None` creates one.
+    pub account: Option<Name>,
 }
 
 /// The texts of [`Query::Source`](crate::Query::Source) that the user has changed.

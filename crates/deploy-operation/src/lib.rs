@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 pub use skep_deploy_pull_plan::Access;
 
 pub use self::{
-    action::{Action, Bundle, Control, Edit, Files, Policy, Restore, Role, Upload, Verb},
+    action::{Action, Bundle, Control, Edit, Files, Git, Policy, Restore, Role, Upload, Verb},
     names::{AppName, Name},
 };
 

@@ -1,4 +1,4 @@
-//! Describes the server's prediction of what manifests would change.
+//! Prints plans, and asks the server for its prediction of what manifests would change.
 
 use std::fmt::Write as _;
 
@@ -6,6 +6,7 @@ use anyhow::bail;
 use serde_json::Value;
 use skep_api::{Kind, convert::struct_from_value};
 use skep_client::{Context, qualified_singular};
+use skep_deploy_plan::{Detail, Plan, Trial};
 use skep_proto::{
     ObjectRef, PlanRequest, PlanResponse, PlannedObject, PlannedPlacement, Validation, WriteResult,
 };
@@ -13,15 +14,52 @@ use skep_proto::{
 /// The server's limit for one plan.
 pub(crate) const OBJECTS_MAX: usize = 1000;
 
-/// Longer values are cut in the output.
-const VALUE_CHARS_MAX: usize = 200;
-
 /// More clients of one connection are counted.
 const CLIENTS_MAX: usize = 5;
 
 /// The effects, and the revision of the plan.
 pub fn text(plan: &PlanResponse) -> String {
     format!("{}\nrevision: {}\n", effects(plan), plan.revision)
+}
+
+/// Prints a plan for people or as JSON, and its warnings.
+pub(crate) fn print(ctx: &Context, plan: &Plan) -> anyhow::Result<()> {
+    warn(ctx, plan);
+    let json = || serde_json::to_string_pretty(&plan.report()).expect("a report has only texts as keys");
+    ctx.print_plan(&plan.text(), &json)
+}
+
+pub(crate) fn warn(ctx: &Context, plan: &Plan) {
+    for note in plan.notes.iter().filter(|note| note.is_warning()) {
+        match note.hint().filter(|_| ctx.takes_flags()) {
+            Some(hint) => ctx.warn(format_args!("{note}: {hint}")),
+            None => ctx.warn(note),
+        }
+    }
+}
+
+/// The prediction for one object.
+pub(crate) fn trial(object: &PlannedObject) -> Trial {
+    if !object.error.is_empty() {
+        return Trial::Refused(object.error.clone());
+    }
+    Trial::Accepted {
+        action: crate::execute::effect_of(object.result()),
+        replaces_pods: object
+            .changes
+            .iter()
+            .any(|change| change.field.starts_with("spec.template.")),
+        details: details(object).collect(),
+    }
+}
+
+fn details(object: &PlannedObject) -> impl Iterator<Item = Detail> {
+    let fields = object.changes.iter().map(|change| Detail::Field {
+        field: change.field.clone(),
+        before: change.before.clone(),
+        after: change.after.clone(),
+    });
+    fields.chain(object.warnings.iter().cloned().map(Detail::Warning))
 }
 
 /// Has the server plan at least one manifest.
@@ -50,6 +88,12 @@ pub(crate) fn effects(plan: &PlanResponse) -> String {
     plan.objects
         .iter()
         .for_each(|object| add_object(&mut text, object));
+    text + &forecast(plan)
+}
+
+/// The effects on pods and connections.
+pub(crate) fn forecast(plan: &PlanResponse) -> String {
+    let mut text = String::new();
     if !plan.placements.is_empty() {
         text.push_str("\nNew pods:\n");
         plan.placements
@@ -96,25 +140,7 @@ fn add_object(text: &mut String, object: &PlannedObject) {
         WriteResult::Unchanged => line(text, format_args!("= {name} is unchanged")),
         WriteResult::Configured | WriteResult::Unspecified => line(text, format_args!("~ {name} is changed")),
     }
-    for change in &object.changes {
-        let value = |value: &str| match value {
-            "" => "(nothing)".to_owned(),
-            value => shortened(value),
-        };
-        line(
-            text,
-            format_args!(
-                "    {}: {} -> {}",
-                change.field,
-                value(&change.before),
-                value(&change.after)
-            ),
-        );
-    }
-    object
-        .warnings
-        .iter()
-        .for_each(|warning| line(text, format_args!("    note: {warning}")));
+    text.extend(details(object).map(|detail| detail.line()));
 }
 
 fn add_placement(text: &mut String, placement: &PlannedPlacement) {
@@ -174,13 +200,6 @@ fn end(object: Option<&ObjectRef>) -> String {
 
 fn line(text: &mut String, line: std::fmt::Arguments<'_>) {
     writeln!(text, "{line}").expect("a string takes all text");
-}
-
-fn shortened(value: &str) -> String {
-    match value.char_indices().nth(VALUE_CHARS_MAX) {
-        Some((end, _)) => format!("{}…", &value[..end]),
-        None => value.to_owned(),
-    }
 }
 
 /// `deployment.apps/web`, with the namespace if it is not the default one.

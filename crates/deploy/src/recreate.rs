@@ -73,7 +73,7 @@ pub async fn delete_existing(
             "{id} is not recreated, as its claims would go with it: first set spec.persistentVolumeClaimRetentionPolicy.whenDeleted to Retain"
         );
     }
-    check_admission(ctx, document, options).await?;
+    check_admission(ctx, &document.origin, &document.value, options).await?;
     if dry_run {
         return Ok(());
     }
@@ -92,9 +92,15 @@ pub async fn delete_existing(
     old.wait(ctx, Instant::now() + DELETION_TIMEOUT).await
 }
 
-async fn check_admission(ctx: &Context, document: &Document, options: WriteOptions) -> anyhow::Result<()> {
+/// Fails if the server would refuse to create the object, were its name free.
+pub(crate) async fn check_admission(
+    ctx: &Context,
+    origin: &str,
+    object: &serde_json::Value,
+    options: WriteOptions,
+) -> anyhow::Result<()> {
     let request = CreateRequest {
-        object: struct_from_value(document.value.clone()),
+        object: struct_from_value(object.clone()),
         options: Some(WriteOptions {
             dry_run: true,
             ..options
@@ -102,7 +108,7 @@ async fn check_admission(ctx: &Context, document: &Document, options: WriteOptio
     };
     match ctx.client().await?.create(request).await {
         Err(status) if ErrorKind::of_status(&status) != ErrorKind::AlreadyExists => {
-            Err(about(&document.origin, status))
+            Err(about(origin, status))
         }
         _ => Ok(()),
     }

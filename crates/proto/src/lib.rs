@@ -4,6 +4,8 @@
 mod changes;
 pub mod error_messages;
 mod flow;
+mod header;
+mod id;
 pub mod pod_messages;
 pub mod request;
 mod resource;
@@ -15,6 +17,8 @@ mod generated {
 
 pub use flow::LATENCY_BOUNDS_MICROS;
 pub use generated::*;
+pub use header::Header;
+pub use id::{ResourceId, qualified_singular};
 
 /// Encoded descriptors of every skep service, for gRPC reflection.
 pub const FILE_DESCRIPTOR_SET: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/skep.v1.bin"));

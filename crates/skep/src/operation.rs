@@ -1,13 +1,10 @@
 //! `skep app operate`, which a server starts for the dashboard. It is here because an operation may be any command of the program.
 
-use std::{process::ExitCode, sync::Arc};
+use std::process::ExitCode;
 
 use clap::Parser;
 use futures::FutureExt;
-use skep_cli::{
-    operation::{Next, Process},
-    output::Terminal,
-};
+use skep_cli::operation::{Next, Process};
 use skep_client::{Context, Options};
 
 use crate::{cli::Cli, commands};
@@ -29,6 +26,6 @@ pub(crate) fn run() -> anyhow::Result<ExitCode> {
         namespace: cli.globals.namespace,
         ..process.ctx.options().clone()
     };
-    let ctx = Context::new(options, Arc::new(Terminal))?;
+    let ctx = Context::new(options, process.reporter.clone())?;
     runtime.block_on(commands::run(cli.command, &ctx).boxed_local())
 }

@@ -20,6 +20,10 @@ impl EngineStorage for FakeRuntime {
         Err(refusal("the fake engine has no volumes"))
     }
 
+    async fn is_volume_busy(&self, _: &str) -> Result<bool, RuntimeError> {
+        Ok(false)
+    }
+
     async fn has_volume(&self, _: &str) -> Result<bool, RuntimeError> {
         Ok(false)
     }

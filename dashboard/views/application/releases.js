@@ -7,7 +7,7 @@ import { h, update } from "../../dom.js";
 import { clock, messageOf } from "../../format.js";
 import { live } from "../../live.js";
 import { ask } from "../../operations/client.js";
-import { propose } from "../../operations/dialog.js";
+import { checkbox, propose } from "../../operations/dialog.js";
 import { outputBox } from "../../operations/output.js";
 import { card, empty, failure, table } from "../../widgets.js";
 import { statusCell } from "../workloads.js";
@@ -45,7 +45,7 @@ function row(application, release, before, rights) {
       isWayBack &&
       h(
         "button",
-        { "aria-label": `Roll back to release ${number}`, onclick: () => rollBack(app, number) },
+        { "aria-label": `Roll back to release ${number}`, onclick: () => rollBack(application, number) },
         "Roll back",
       ),
   ];
@@ -60,14 +60,28 @@ function row(application, release, before, rights) {
   ];
 }
 
-/** @param {AppName} app @param {number} release */
-function rollBack(app, release) {
+/** @param {Application} application @param {number} release */
+function rollBack(application, release) {
+  const app = nameOf(application);
+  const data = checkbox("Also revert the data to that release's backup");
+  const withData = () => data.input.checked;
   return propose({
     title: `Roll ${app.name} back to release ${release}`,
     verb: "Roll back",
-    consequence: "Its files, values and images come back as a new release. Data stays as it is now.",
-    action: (dryRun) => ({ rollBack: { app, release, dryRun } }),
+    consequence: "Its files, values and images come back as a new release.",
+    options: hasBackup(application, release) && data.element,
+    action: (dryRun) => ({ rollBack: { app, release, withData: withData(), dryRun } }),
+    dataAtStake: () => withData() && app.name,
   });
+}
+
+/** True if a backup was made at the release's end. @param {Application} application @param {number} release */
+function hasBackup({ metadata }, release) {
+  try {
+    return release in JSON.parse(metadata.annotations?.["skep.io/release-backups"] ?? "{}");
+  } catch {
+    return false;
+  }
 }
 
 /** @param {AppName} app @param {number} from @param {number} to */

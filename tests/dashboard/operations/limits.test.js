@@ -69,7 +69,7 @@ it("reads no file and no variable of the server", async () => {
     }
   }
   const bound = await run(upload(compose({ volumes: [`../../../..${directory}/variables:/v:ro`] })));
-  assert.match(bound.output, /persistentvolumeclaim\/files/);
+  assert.match(bound.result, /volume files/);
   assert.match((await run(upload(compose({ command: "$PATH" })))).output, /PATH.* not set/);
   assert.match((await run(upload(compose({}), "../compose.yaml"))).output, /no path within the upload/);
   assert.match((await run(upload(compose({ image: undefined, build: "." })))).output, /builds no images/);
@@ -110,7 +110,8 @@ it("keeps only the variables that have an effect, and no mounted file", async ()
   /** @type {Source} */
   const { version } = await (await editor("POST", "query", { source: app })).json();
   const edit = async (texts = {}) => (await run({ edit: { app, version, texts, policy } })).output;
-  assert.match(await edit(), /deployment\S*\/web unchanged/);
+  const { result } = await run({ edit: { app, version, texts: {}, policy } });
+  assert.match(result, /"unchanged",\s+"subject": "service web"/);
   const copied = text.replace('["key"]', '["key", {"source": "key", "target": "copy", "mode": 256}]');
   assert.match(await edit({ "compose.yaml": copied }), /only the project's directory has/);
   deployIn(directory, [app.name], { USED: "changed" });

@@ -23,7 +23,9 @@ describe("the site's tasks", () => {
   for (const [, persona] of personas()) {
     it(`serve ${persona.name}`, () =>
       signedIn(persona, "store", async (page) => {
-        for (const task of persona.isAdmin ? [restores, editsAfterwards, drains, invites] : [isOfferedNothing])
+        for (const task of persona.isAdmin
+          ? [setsUpBackups, restores, editsAfterwards, undoesMigration, drains, invites]
+          : [isOfferedNothing])
           await task(page);
       }));
   }
@@ -32,21 +34,20 @@ describe("the site's tasks", () => {
 async function prepare() {
   await createNamespace("store");
   deployIn(directory, ["--wait", "store"]);
-  await skep("create secret generic backup -n kube-system --from-literal=RESTIC_PASSWORD=swordfish");
-  const spec = {
-    schedule: "0 3 * * *",
-    suspend: true,
-    repository: directoryWith({}),
-    secretName: "backup",
-    namespaces: ["store"],
-  };
-  const schedule = JSON.stringify({
-    apiVersion: "skep.io/v1",
-    kind: "BackupSchedule",
-    metadata: { name: "nightly" },
-    spec,
-  });
-  await skep(`apply -f ${directoryWith({ "schedule.json": schedule })}`);
+}
+
+/** @param {Page} page */
+async function setsUpBackups(page) {
+  if (await skep("get backupschedules -o name")) return;
+  await openView(page, "Backups");
+  await activate(page, "button", "Set up backups");
+  await enter(page, "Directory", directoryWith({}));
+  await enter(page, "Password", "swordfish");
+  await enter(page, "The same again", "swordfish");
+  await inspectOnce(page, "backups-set-up");
+  await activate(page, "button", "Back up now and nightly");
+  await sees(page, ".output", "made and checked");
+  await finish(page);
 }
 
 /** @param {Page} page */
@@ -83,6 +84,25 @@ async function editsAfterwards(page) {
   await plan(page);
   await confirm(page, "Deploy");
   await answers(URL, `${word} world`);
+  await answers(`${URL}rows/count`, "42");
+}
+
+/** @param {Page} page */
+async function undoesMigration(page) {
+  await skep("stack backup store --before-changes");
+  const release = await skep("get app store -n store -o jsonpath={.spec.releases[-1:].number}");
+  deployIn(directory, ["--wait", "store"], { WORD: "migrated" });
+  await skep("stack exec store web sh -c", "echo 43 > /srv/rows/count");
+  await openTab(page, "Releases");
+  await sees(page, "tr", `Release ${Number(release) + 1}`);
+  await activate(page, "button", `Roll back to release ${release}`);
+  assert.match(await plan(page), /The data stays/);
+  await tick(page, /revert the data/);
+  await sees(page, ".output", /replace .*rows/);
+  await plan(page);
+  await inspectOnce(page, "rollback-with-data");
+  await enter(page, "Type store to confirm", "store");
+  await confirm(page, "Roll back");
   await answers(`${URL}rows/count`, "42");
 }
 

@@ -65,7 +65,8 @@ async function livesWithStack(persona, index) {
     await activate(page, "link", name);
     const stack = { name, directory, url: await addressOf(page) };
     await answers(stack.url, "hello world one");
-    for (const task of [looks, edits, updatesImages, rollsBack, stopsAndStarts, removes]) await task(page, stack);
+    for (const task of [looks, opensShell, edits, updatesImages, rollsBack, stopsAndStarts, removes])
+      await task(page, stack);
   });
 }
 
@@ -86,6 +87,17 @@ async function looks(page, { name }) {
   await inspectOnce(page, "application-usage");
 }
 
+/** @param {Page} page */
+async function opensShell(page) {
+  await openTab(page, "Services");
+  await activate(page, "button", "Shell in web");
+  await sees(page, "dialog", /[#$] /);
+  await page.keyboard.type("echo rows: $(cat /srv/rows/count)\n");
+  await sees(page, "dialog", "rows: 42");
+  await inspectOnce(page, "application-shell");
+  await page.getByRole("button", { name: "Close" }).click();
+}
+
 /** @param {Page} page @param {Stack} stack */
 async function edits(page, { name, directory, url }) {
   const worker = () => skep(`get pods -n ${name} -l skep.io/service=worker -o jsonpath={..metadata.uid}`);
@@ -100,7 +112,7 @@ async function edits(page, { name, directory, url }) {
   await editText(page, "compose.yaml", (text) => text.replace("./empty:", "./data:").replace(" world", " shop"));
   await editText(page, ".env", () => "WORD=welcome\n");
   await activate(page, "button", "Show the plan");
-  assert.match(await plan(page), /\+WORD=welcome.*web configured, restarts/s);
+  assert.match(await plan(page), /service web\s+changed\s+web\s+volume rows.*\+WORD=welcome/s);
   await inspectOnce(page, "plan");
   await answers(url, "hello world one");
   await activate(page, "button", "Deploy");
@@ -161,9 +173,9 @@ async function stopsAndStarts(page, { name, url }) {
 /** @param {Page} page @param {Stack} stack */
 async function removes(page, { name, directory }) {
   await activate(page, "button", "Remove");
-  assert.match(await plan(page), /rows kept/);
+  assert.match(await plan(page), /volume rows\s+with its data\s+kept/);
   await tick(page, /erase/);
-  assert.match(await plan(page), /rows deleted with its data/);
+  assert.match(await plan(page), /volume rows\s+deleted\s+erases its data/);
   await inspectOnce(page, "remove");
   await activate(page, "button", "Remove");
   await enter(page, `Type ${name} to confirm`, name);

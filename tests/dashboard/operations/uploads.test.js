@@ -1,8 +1,12 @@
-// Deploys a Compose project, manifests and a bundle by upload, and changes each afterwards.
+// Deploys a Compose project, manifests and a bundle by upload, and changes each afterwards; and follows a repository.
 
 /** @import { Page } from "playwright-core" */
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { generateKeyPairSync } from "node:crypto";
+import { once } from "node:events";
+import { readFile } from "node:fs/promises";
+import { createServer } from "node:http";
 import { after, describe, it } from "node:test";
 import { skep } from "../../browser/programs.js";
 import { activate, browser, enter, openView, sees } from "../browser.js";
@@ -28,8 +32,10 @@ describe("an upload", () => {
       await createNamespace(namespace);
       await signedIn(persona, namespace, async (page) => {
         await deploysProject(page, namespace, 8200 + index);
+        if (persona.isAdmin) await adoptsVolume(page, `pasted${index}`);
         await deploysManifests(page, namespace);
         await namesSource(page, namespace);
+        if (persona.isAdmin) await followsRepository(page, namespace);
         await installsBundle(page, namespace, persona.isAdmin);
       });
       await signedIn({ ...persona, flags: ["--as", "reader"] }, namespace, (page) => onlyLooks(page, namespace));
@@ -94,6 +100,27 @@ async function deploysProject(page, name, port) {
   await answers(`${url}data/count`, "42");
 }
 
+/** @param {Page} page @param {string} name */
+async function adoptsVolume(page, name) {
+  const docker = (/** @type {string[]} */ ...args) => execFileSync("docker", args, { stdio: "pipe" });
+  const old = ["--name", name, "--network=none", "-v", `${name}_rows:/rows`, "--entrypoint=sleep", BUSYBOX, "1d"];
+  docker("run", "-d", ...old);
+  docker("exec", name, "sh", "-c", "echo 42 > /rows/count");
+  await openForm(page, "Compose");
+  await enter(page, "Stack", name);
+  await page.getByRole("textbox", { name: "Compose file" }).fill(`volumes: { rows: {} }
+services:
+  db: { image: "${BUSYBOX}", entrypoint: [sleep, 1d], init: true, env_file: stack.env, volumes: ["rows:/rows"] }`);
+  await choose(page, "Variables", `${directoryWith({ values: "WORD=rows" })}/values`);
+  await activate(page, "button", "Show the plan");
+  await sees(page, ".output .removed", "stop the Compose project");
+  await close(page);
+  docker("rm", "--force", name);
+  await deploy(page);
+  assert.equal(await skep(`stack exec ${name} db sh -c`, "echo $(cat /rows/count) $WORD"), "42 rows");
+  await skep(`stack rm ${name}`);
+}
+
 /** @param {string} name @param {string} image */
 function manifests(name, image) {
   return `apiVersion: apps/v1
@@ -141,6 +168,37 @@ async function namesSource(page, namespace) {
   await skep(`patch applications.skep.io till -n ${namespace} --type merge -p`, JSON.stringify({ spec: { source } }));
   await openTab(page, "Files");
   await sees(page, ".callout", `${source.git.url}. Edit it there.`);
+}
+
+/** @param {Page} page @param {string} namespace */
+async function followsRepository(page, namespace) {
+  const directory = directoryWith({ "deploy/all.yaml": manifests("depot", BUSYBOX) });
+  const commit = "git init -qb live; git add .; git -c user.name=a -c user.email=a@example.com commit -qm a";
+  execFileSync("sh", ["-ec", `${commit}; git update-server-info`], { cwd: directory });
+  const host = createServer(({ url = "", headers }, response) => {
+    if (headers.authorization !== `Basic ${btoa("ci:a token")}`) {
+      return response.writeHead(401, { "www-authenticate": "Basic" }).end();
+    }
+    return readFile(`${directory}/.git${url.split("?")[0].replace("/depot.git", "")}`).then(
+      (content) => response.end(content),
+      () => response.writeHead(404).end(),
+    );
+  });
+  await once(host.listen(8290, "127.0.0.1").unref(), "listening");
+  await openForm(page, "Git");
+  await enter(page, "Application", "depot");
+  await enter(page, "Into the namespace", namespace);
+  await enter(page, "Repository", "http://127.0.0.1:8290/depot.git");
+  await enter(page, "Branch", "live");
+  await enter(page, "Path", "deploy");
+  await page.getByText("Login and rights").click();
+  await enter(page, "User", "ci");
+  await enter(page, "Password or token", "a token");
+  await inspectOnce(page, "deploy-git");
+  await activate(page, "button", "Follow the repository");
+  await confirm(page, "Deploy");
+  await answers(await addressOf(page), "first");
+  host.close().closeAllConnections();
 }
 
 function keyPair() {

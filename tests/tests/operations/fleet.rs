@@ -125,7 +125,7 @@ fn a_workload_that_does_not_get_ready_stops_the_next_wave() {
     fleet.prints(
         1,
         "fleet apply -f app.yaml --all --timeout 5s",
-        &["web in namespace default is not ready", "b (not started)"],
+        &["deployment.apps/web is not ready", "b (not started)"],
     );
     fleet.prints(1, "get deployment web --context b", &["NotFound"]);
     fleet.prints(

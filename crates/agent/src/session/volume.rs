@@ -49,9 +49,14 @@ async fn find_in_engine(tunnel: &mut Tunnel, names: Vec<String>) -> Result<(), R
     };
     for name in names.into_iter().filter(is_name) {
         let exists = engine.has_volume(&name).await;
-        if exists.map_err(|error| Refusal::engine(&error))? {
-            found.engine_volumes.push(name);
+        if !exists.map_err(|error| Refusal::engine(&error))? {
+            continue;
         }
+        let is_busy = engine.is_volume_busy(&name).await;
+        if is_busy.map_err(|error| Refusal::engine(&error))? {
+            found.busy_engine_volumes.push(name.clone());
+        }
+        found.engine_volumes.push(name);
     }
     tunnel.send(Up::Usage(found)).await;
     tunnel.send(Up::ExitCode(0)).await;

@@ -168,7 +168,12 @@ impl Application {
     /// Annotation: the application that has dropped this one, as `NAMESPACE/NAME`.
     pub const DROPPED_BY: &str = marks::DROPPED_BY;
     /// The annotations that are part of the record.
-    pub const RECORD_ANNOTATIONS: [&str; 3] = [Self::PRUNE_PENDING, Self::SYNC_PROGRESS, Self::DROPPED_BY];
+    pub const RECORD_ANNOTATIONS: [&str; 4] = [
+        Self::PRUNE_PENDING,
+        Self::SYNC_PROGRESS,
+        Self::DROPPED_BY,
+        crate::marks::RELEASE_BACKUPS,
+    ];
 
     /// A subcommand of `skep app` for this application, to quote in advice.
     pub fn command(&self, verb: &str) -> String {

@@ -266,6 +266,10 @@ marks! {
     DROPPED_BY = "skep.io/dropped-by", Annotation, &["Application"], Name, Parent, [Servers, Commands];
     /// `--share-paths`, for pulls and rollbacks.
     SHARE_PATHS = "skep.io/share-paths", Annotation, &["Application"], Flag, Author, [Commands];
+    /// The BackupSchedule that makes a backup before each of its releases.
+    BACKUP_BEFORE_RELEASE = "skep.io/backup-before-release", Annotation, &["Application"], Name, Author, [Commands];
+    /// For the number of a release, the schedule and the backup that have its last data.
+    RELEASE_BACKUPS = "skep.io/release-backups", Annotation, &["Application"], Json, Author, [Commands];
     /// The kind of Flux that it was converted from.
     CONVERTED_FROM = "skep.io/converted-from", Label, &["Application"], Text, Author, [Commands];
     /// Further images that a bundle takes along for it.
@@ -325,7 +329,7 @@ marks! {
     /// A hash of its spec. Jobs are immutable, so one with another hash is replaced.
     SPEC_HASH = "skep.io/spec-hash", Annotation, &["Job"], Text, Author, [Commands];
     /// It is stopped, and had this many replicas. A stopped DaemonSet selects nodes by this key, which none has.
-    STOPPED = "skep.io/stopped", Annotation, ROLLED, Number, Author, [Commands];
+    STOPPED = "skep.io/stopped", Annotation, ROLLED, Number, Author, [Servers, Commands];
     /// The service's `container_name`, which rules out a second replica.
     CONTAINER_NAME = "skep.io/container-name", Annotation, ROLLED, Name, Author, [Commands];
     /// The service's `entrypoint` is empty, so the container's `command` is the service's.
@@ -336,6 +340,10 @@ marks! {
     IMAGE_VOLUMES = "skep.io/ImageVolumes", Condition, POD, Json, Status, [Servers];
     /// The paths that all nodes share, such as those of a network file system.
     SHARED_PATHS = "skep.io/shared-paths", ComposeLabel, NONE, List, Author, [Commands];
+    /// `NAME` or `NAME:PORT`: the built-in proxy serves the service under this host name, over HTTPS.
+    HOST_NAME = "skep.io/host", ComposeLabel, NONE, Text, Author, [Commands];
+    /// The ClusterIssuer of that host name's certificate; by default the cluster's own CA.
+    HOST_ISSUER = "skep.io/issuer", ComposeLabel, NONE, Name, Author, [Commands];
     /// `true` puts the stack on the engine's networks, and `false` keeps the service off them.
     ENGINE_NETWORKS = "skep.io/engine-networks", ComposeLabel, NONE, Flag, Author, [Commands];
 

@@ -19,6 +19,11 @@ pub fn of(document: &Value) -> Option<Value> {
     Some(bare(manifest))
 }
 
+/// True if this is the manifest last applied to the document.
+pub fn is_of(document: &Value, manifest: &Value) -> bool {
+    of(document) == Some(bare(manifest.clone()))
+}
+
 /// Writes the annotation into `merged`: the manifest, its outline if it is too large, or nothing if that is too large as
 /// well. The text of `live` stays if it means the same, whoever wrote it.
 ///

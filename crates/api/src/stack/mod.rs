@@ -17,10 +17,13 @@ pub use network::{
 pub use obstacle::{container_failure, obstacle};
 pub use options::{CONTAINER_OPTIONS, ContainerOptions, Device, HealthCheck, Lifetime, Restart};
 
-use crate::hash::{fnv, word};
 pub use crate::marks::{
     COMPLETED, COMPOSE_NAME, DOCKER_VOLUME, IMAGE_VOLUMES, LOCALHOST, MOUNT_PATH,
     PROJECT_FOLDER as DIRECTORY, RUNS_ONCE, SERVICE, STACK, STAYS_WITH,
+};
+use crate::{
+    ObjectMeta, PodSpec,
+    hash::{fnv, word},
 };
 
 /// The volume of such a pod that names its home: an empty claim that marks the node, and that no container mounts.
@@ -28,6 +31,16 @@ pub const HOME_VOLUME: &str = "home";
 
 /// The longest name of an object; it leaves room for the suffixes of pods and Services.
 const NAME_BYTES_MAX: usize = 50;
+
+/// True if the volume of this name in a pod or template is a stack's home: an empty claim that only keeps it on the node of its paths.
+pub fn is_home_volume(meta: &ObjectMeta, spec: &PodSpec, volume: &str) -> bool {
+    let mut mounts = spec
+        .all_containers()
+        .flat_map(|container| &container.volume_mounts);
+    volume == HOME_VOLUME
+        && meta.annotations.contains_key(STAYS_WITH)
+        && mounts.all(|mount| mount.name != HOME_VOLUME)
+}
 
 /// The [`object_name`] of a service, alias, volume, secret or config. One that is too long ends in a hash.
 pub fn member_name(name: &str) -> String {

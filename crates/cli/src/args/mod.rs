@@ -2,6 +2,7 @@
 
 pub(crate) mod consent;
 pub(crate) mod notation;
+pub(crate) mod plan;
 pub(crate) mod taint;
 pub(crate) mod wait;
 pub(crate) mod write;

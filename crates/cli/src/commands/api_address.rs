@@ -4,7 +4,7 @@ use std::{net::IpAddr, process::ExitCode};
 
 use clap::Args;
 use skep_client::{Context, members};
-use skep_deploy::api_address;
+use skep_deploy_nodes::api_address;
 
 use crate::output;
 

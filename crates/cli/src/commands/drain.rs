@@ -7,7 +7,7 @@ use clap::Args;
 use serde_json::json;
 use skep_api::{Kind, Pod};
 use skep_client::{Context, ResourceId, live, reads::Listing};
-use skep_deploy::drain::{self, Options};
+use skep_deploy_nodes::drain::{self, Options};
 use tokio::time::Instant;
 
 use crate::{
@@ -134,6 +134,8 @@ async fn drain(ctx: &Context, node: &ResourceId, args: &DrainArgs, deadline: Ins
         start_first: args.start_first,
     };
     let pods = drain::plan(ctx, node, &options).await?;
+    let consequence = "the pods of that data wait for this node; `skep volume move` takes a claim elsewhere";
+    skep_deploy::volume::warn_of_sole_copies(ctx, &node.name, consequence).await;
     match args.dry_run.dry_run {
         DryRun::None => drain::drain(ctx, node, &options, &pods, deadline).await,
         dry_run => preview(ctx, node, &options, dry_run, &pods).await,

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use clap::{Args, Subcommand};
 use skep_api::Ipv6Prefix;
 use skep_client::Context;
-use skep_deploy::node_network::ipv6;
+use skep_deploy_nodes::node_network::ipv6;
 
 use crate::output;
 

@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use clap::{Args, ValueEnum};
 use skep_client::Context;
-use skep_deploy::node_network::wireguard;
+use skep_deploy_nodes::node_network::wireguard;
 
 use crate::output;
 

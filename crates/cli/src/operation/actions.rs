@@ -2,12 +2,12 @@
 
 use std::path::Path;
 
-use skep_api::ReleaseMethod;
 use skep_client::Context;
-use skep_deploy::stack::{self, RemoveOptions, Services};
-use skep_deploy_operation::{Action, AppName, Control, Restore, Role, Verb};
+use skep_deploy::{backups, stack::Services};
+use skep_deploy_operation::{Action, Control, Restore, Role, Verb};
 
 use super::{
+    git,
     releases::{self, TIMEOUT},
     words::{Next, Words},
 };
@@ -20,6 +20,7 @@ pub(super) async fn run(ctx: &Context, action: &Action, directory: &Path) -> any
         Action::InstallBundle(bundle) => Box::pin(releases::install_bundle(ctx, bundle, directory))
             .await
             .map(done),
+        Action::AddGit(git) => git::add(ctx, git).await.map(Next::from),
         Action::Edit(edit) => Box::pin(releases::edit(ctx, edit)).await.map(done),
         Action::UpdateImages { app } => Box::pin(releases::update_images(ctx, app)).await.map(done),
         Action::Control(request) => control(ctx, request).await.map(done),
@@ -27,16 +28,24 @@ pub(super) async fn run(ctx: &Context, action: &Action, directory: &Path) -> any
         Action::RollBack {
             app,
             release,
+            with_data,
             dry_run,
         } => {
             let words = Words::new("app rollback").app(app).number(*release);
-            Ok(words.flag("--dry-run", *dry_run).into())
+            Ok(words
+                .flag("--with-data", *with_data)
+                .flag("--dry-run", *dry_run)
+                .into())
         }
         Action::Remove {
             app,
             delete_claims,
             dry_run,
-        } => remove(ctx, app, *delete_claims, *dry_run).await,
+        } => Ok(Words::new("app rm")
+            .app(app)
+            .flag("--delete-claims", *delete_claims)
+            .flag("--dry-run", *dry_run)
+            .into()),
         Action::Drain {
             node,
             force,
@@ -50,40 +59,29 @@ pub(super) async fn run(ctx: &Context, action: &Action, directory: &Path) -> any
             .into()),
         Action::Invite { role } => Ok(invite(*role).into()),
         Action::BackUp { schedule } => Ok(Words::new("backup now").name(schedule).into()),
+        Action::SetUpBackups { directory, password } => {
+            let schedule = backups::set_up_nightly(ctx, directory, || Ok(password.clone())).await?;
+            let attempt = backups::request(ctx, &schedule, false).await?;
+            ctx.print(&backups::summary(ctx, &attempt)?).map(done)
+        }
         Action::Restore(request) => Ok(restore(request).into()),
     }
 }
 
 async fn control(ctx: &Context, request: &Control) -> anyhow::Result<()> {
     let services = Services::read(ctx, &request.stack).await?;
-    let names = Vec::from_iter(request.service.iter().map(ToString::to_string));
+    let names = match &request.service {
+        Some(service) => vec![service.to_string()],
+        None => services.by_default(None),
+    };
+    if names.is_empty() {
+        return Ok(());
+    }
     match request.verb {
         Verb::Stop => services.stop(&names, Some(TIMEOUT)).await,
         Verb::Start => services.start(&names, Some(TIMEOUT)).await,
         Verb::Restart => services.restart(&names, Some(TIMEOUT)).await,
     }
-}
-
-/// A stack's own plan also names the claims that no release lists, such as those for the volumes of its images.
-async fn remove(ctx: &Context, app: &AppName, delete_claims: bool, dry_run: bool) -> anyhow::Result<Next> {
-    let history = releases::get(ctx, app).await?.spec.releases;
-    if dry_run
-        && history
-            .last()
-            .is_some_and(|last| last.method == ReleaseMethod::Stack)
-    {
-        let options = RemoveOptions {
-            volumes: delete_claims,
-            dry_run,
-            ..RemoveOptions::default()
-        };
-        stack::remove(ctx, &app.namespace, options).await?;
-        return Ok(Next::Done);
-    }
-    let words = Words::new("app rm")
-        .app(app)
-        .flag("--delete-claims", delete_claims);
-    Ok(words.flag("--dry-run", dry_run).into())
 }
 
 fn invite(role: Role) -> Words {

@@ -1,4 +1,4 @@
-//! Builds command lines. Its types admit only literals, checked names and numbers, so no text of a user becomes a flag.
+//! Builds command lines. A word is a literal, a checked name, a number, or a flag with its value: no text of a user becomes a flag.
 
 use skep_deploy_operation::{AppName, Name};
 
@@ -35,8 +35,13 @@ impl Words {
         self.with(number.to_string())
     }
 
-    pub(super) fn option(self, flag: &'static str, value: &Name) -> Self {
-        self.with(format!("{flag}={value}"))
+    /// Left out if the value is empty.
+    pub(super) fn option(self, flag: &'static str, value: &str) -> Self {
+        if value.is_empty() {
+            self
+        } else {
+            self.with(format!("{flag}={value}"))
+        }
     }
 
     pub(super) fn flag(self, flag: &'static str, is_on: bool) -> Self {

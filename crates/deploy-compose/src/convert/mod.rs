@@ -14,6 +14,7 @@ mod fields;
 mod health;
 mod hints;
 mod homes;
+mod host;
 mod host_names;
 mod mounts;
 mod networks;

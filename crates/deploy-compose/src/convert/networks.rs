@@ -20,8 +20,13 @@ pub(super) fn keys<'a>(service: &Service<'a>) -> BTreeSet<&'a str> {
 }
 
 impl Converter<'_> {
-    /// Adds the service's policy, and returns the labels of its networks.
-    pub(super) fn networks(&mut self, service: &Service<'_>, published: &[Port<'_>]) -> Vec<String> {
+    /// Adds the service's policy, and returns the labels of its networks. The proxy of any node may connect to the `proxied` port.
+    pub(super) fn networks(
+        &mut self,
+        service: &Service<'_>,
+        published: &[Port<'_>],
+        proxied: Option<u16>,
+    ) -> Vec<String> {
         if service.uses_host_network() {
             return Vec::new();
         }
@@ -40,6 +45,7 @@ impl Converter<'_> {
             .iter()
             .filter(|port| !port.is_loopback())
             .map(|port| json!({"port": port.target, "protocol": port.protocol}))
+            .chain(proxied.map(|port| json!({"port": port, "protocol": "TCP"})))
             .collect();
         // A rule with an empty list would allow everything.
         let rule = |key: &str, list: &[Json]| (!list.is_empty()).then(|| json!({key: list}));

@@ -32,7 +32,12 @@ impl Converter<'_> {
         let published = self.publish(host);
         let mut labels = self.selector(host)["matchLabels"].take();
         let of_names = pod.services().flat_map(|service| names.labels(service));
-        for label in self.networks(host, &published).into_iter().chain(of_names) {
+        let proxied = self.serve_host(host, &published);
+        for label in self
+            .networks(host, &published, proxied)
+            .into_iter()
+            .chain(of_names)
+        {
             labels[label] = "true".into();
         }
         let network = NetworkOptions {

@@ -151,13 +151,15 @@ impl<'a> Converter<'a> {
             .iter()
             .find_map(|(service, entry)| self.former_volume(service, entry["target"].str()));
         let scoped = format!("{}_{key}", self.project.name());
-        let left = site
-            .volumes
-            .get(volume["name"].filled().unwrap_or(&scoped))
-            .map(|volume| Named {
+        let name = volume["name"].filled().unwrap_or(&scoped);
+        let here = site.volumes.get(name).map(|volume| (volume, site.node.as_ref()));
+        let remote = site.remote_volumes.get_key_value(name);
+        let left = here
+            .or(remote.map(|(volume, node)| (volume, Some(node))))
+            .map(|(volume, node)| Named {
                 volume,
                 is_adopted: true,
-                node: site.node.as_deref(),
+                node: node.map(String::as_str),
             });
         let is_whole = uses.iter().all(|(_, entry)| !entry["volume"]["subpath"].is_set());
         let new = self

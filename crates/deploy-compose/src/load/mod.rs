@@ -21,6 +21,8 @@ mod zeros;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use skep_api::stack::member_name;
+
 pub use self::{environment::variables, outline::Outline};
 use crate::{Files, Location, Report, files, node::Node};
 
@@ -88,6 +90,27 @@ impl Project {
     /// The names of the enabled services.
     pub fn services(&self) -> impl Iterator<Item = &str> {
         self.root["services"].keys()
+    }
+
+    /// The names that the claims of its services' volumes can have, without those for paths.
+    pub fn claim_names(&self) -> BTreeSet<String> {
+        let mut names = BTreeSet::new();
+        for (service, node) in self.root["services"].entries() {
+            for entry in node["volumes"]
+                .items()
+                .iter()
+                .filter(|entry| entry["type"].str() == "volume")
+            {
+                let Some(key) = entry["source"].filled() else {
+                    let path = crate::files::join("/", entry["target"].str());
+                    names.insert(skep_api::stack::anonymous_claim(&member_name(service), &path));
+                    continue;
+                };
+                names.insert(member_name(key));
+                names.extend(self.root["volumes"][key]["name"].filled().map(member_name));
+            }
+        }
+        names
     }
 
     /// True unless the service's image is built, or its `pull_policy` forbids a pull.

@@ -91,6 +91,7 @@ impl Pull<'_> {
     fn request(&self, content: Content) -> Request<'static> {
         Request {
             forgets_values: self.spec.values.is_some(),
+            follows_parent: !self.spec.source.snapshot.is_empty(),
             is_exclusive: true,
             ..Request::new(
                 Origin::next_of(&self.app, ReleaseMethod::Manifests, self.title.clone()),

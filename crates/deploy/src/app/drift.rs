@@ -3,6 +3,7 @@
 use serde_json::Value;
 use skep_api::{Kind, Secret, convert::struct_from_value};
 use skep_client::{Context, discovery, documents::Document, reads, writes::write_options};
+use skep_deploy_plan::{Item, has_run_as};
 use skep_proto::{ApplyRequest, Validation, WriteOptions, WriteResult};
 
 use crate::{
@@ -52,7 +53,10 @@ pub async fn drift(ctx: &Context, document: &Document) -> anyhow::Result<Option<
         return Ok(None);
     }
     let written = match apply_strictly(ctx, document, true).await {
-        Err(error) if recreate::is_needed(&error) => return Ok(Some(Drift::Immutable)),
+        Err(error) if recreate::is_needed(&error) => {
+            let [old, new] = [live, document.value.clone()].map(|object| Item::with_id(id.clone(), object));
+            return Ok((!has_run_as(&old, &new)).then_some(Drift::Immutable));
+        }
         written => written?,
     };
     let live = comparable(live);

@@ -3,7 +3,6 @@
 //! A release is recorded before its first object is written, and an object is listed before it is created. So whatever an
 //! interrupted installation has left behind, the next one finds and prunes it.
 
-mod account;
 mod additions;
 mod children;
 mod comparison;
@@ -14,7 +13,6 @@ mod draft;
 mod drift;
 mod history;
 mod identity;
-mod listing;
 mod postponed;
 mod project;
 mod prune;
@@ -22,14 +20,20 @@ mod pulled;
 mod record;
 mod removal;
 mod revisions;
+mod saved_data;
 mod stopped;
 mod store;
 mod texts;
 mod unchanged;
 mod verbs;
 
-pub use self::{
+pub(crate) use skep_deploy_plan::entry;
+pub use skep_deploy_plan::{
+    Pruning,
     account::{account_name, binding_name},
+};
+
+pub use self::{
     comparison::{differences, sync},
     content::{Content, check_patches, read_patches},
     draft::{Draft, check_is_not_pulled},
@@ -37,18 +41,20 @@ pub use self::{
     identity::{Origin, check_name},
     postponed::finish_pruning,
     project::StoredProject,
-    prune::Pruning,
     pulled::{await_source, pull_now, roll_back_pulled},
-    removal::{removal_text, remove},
+    removal::{print_removal, remove},
     revisions::record_revisions,
+    saved_data::SavedData,
     texts::Text,
-    verbs::{Recovery, change_values, get, roll_back, site_variables},
+    verbs::{Recovery, change_values, get, roll_back, rollback_target, site_variables},
 };
 pub(crate) use self::{
     drift::heal_chart,
-    listing::entry,
     project::{Outline, StoredFile},
-    prune::{Preview, Pruned, audit_pruning, preview_pruning, prune, prune_conflicting, stop_predecessors},
+    prune::{
+        Pruned, audit_pruning, deletions, plan_pruning, preview_children, prune, prune_conflicting,
+        read_dropped, stop_predecessors,
+    },
     record::{Record, forget, visible},
     revisions::{absorb, entries, entries_of_revision, is_absorbed},
     stopped::is_stopped,

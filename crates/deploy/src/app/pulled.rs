@@ -4,10 +4,12 @@ use anyhow::{Context as _, anyhow, bail, ensure};
 use serde_json::{Value, json};
 use skep_api::{Application, ApplicationSource, Condition, Kind, ReleasePhase};
 use skep_client::{Context, ResourceId, live, writes::request_id};
-use skep_deploy_pull_plan::open_request;
+use skep_deploy_pull_plan::{Reason, open_request};
 
 use super::descendants;
 use crate::release::{InstallOptions, Session};
+
+const UNDER_WAY: [Reason; 3] = [Reason::Upgrading, Reason::Progressing, Reason::DependencyNotReady];
 
 /// How long a server has to stop a pull.
 const WITHDRAWAL_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(15);
@@ -35,16 +37,14 @@ pub async fn pull_now(ctx: &Context, app: &Application, options: &InstallOptions
             .is_some_and(|status| status.request == request)
     };
     let app = until(ctx, app, options, is_answered).await?;
-    let has_failed = !matches!(
-        app.sync_reason(),
-        "" | "Synced" | "Progressing" | "DependencyNotReady" | "Upgrading"
-    );
+    let mut fine = [Reason::Unknown, Reason::Synced].iter().chain(&UNDER_WAY);
+    let has_failed = !fine.any(|reason| reason.as_str() == app.sync_reason());
     let app = if has_failed || app.children().next().is_none() {
         await_progress(ctx, app, options).await?
     } else {
         Box::pin(descendants::sync(&Session { ctx, options }, &app.metadata.key())).await?
     };
-    conclude(ctx, &app, options, &["Synced"]).await
+    conclude(ctx, &app, options, &[Reason::Synced]).await
 }
 
 /// Waits until a server has acted on the application's present source.
@@ -65,7 +65,13 @@ pub async fn await_source(ctx: &Context, app: &Application, options: &InstallOpt
     };
     let app = until(ctx, app, options, is_answered).await?;
     let app = await_progress(ctx, app, options).await?;
-    conclude(ctx, &app, options, &["Synced", "Drifted", "Waiting", "Absent"]).await
+    conclude(
+        ctx,
+        &app,
+        options,
+        &[Reason::Synced, Reason::Drifted, Reason::Waiting, Reason::Absent],
+    )
+    .await
 }
 
 /// Waits for the dependencies and the waves of a pull, and for an upgrade of skep that it has started, during which the servers restart.
@@ -77,12 +83,7 @@ async fn await_progress(
     let progress = |app: &Application| {
         let synced = Condition::find(&app.status.conditions, Application::SYNCED);
         synced
-            .filter(|synced| {
-                matches!(
-                    &*synced.reason,
-                    "Upgrading" | "Progressing" | "DependencyNotReady"
-                )
-            })
+            .filter(|synced| UNDER_WAY.iter().any(|reason| reason.is_in(synced)))
             .map(|synced| format!("{}: {}", synced.reason, synced.message))
     };
     let (Some(message), session) = (progress(&app), Session { ctx, options }) else {
@@ -168,20 +169,20 @@ async fn conclude(
     ctx: &Context,
     app: &Application,
     options: &InstallOptions,
-    accepted: &[&str],
+    accepted: &[Reason],
 ) -> anyhow::Result<()> {
     let synced =
         Condition::find(&app.status.conditions, Application::SYNCED).context("the source is gone")?;
     let name = &app.metadata.name;
     let session = Session { ctx, options };
     ensure!(
-        accepted.contains(&synced.reason.as_str()),
+        accepted.iter().any(|reason| reason.is_in(synced)),
         "{name} is not synced ({}): {}",
         synced.reason,
         synced.message
     );
     session.print_line(&format!("{}: {}", synced.reason, synced.message))?;
-    if synced.reason != "Synced" {
+    if !Reason::Synced.is_in(synced) {
         return Ok(());
     }
     let shown = std::cell::RefCell::new(String::new());

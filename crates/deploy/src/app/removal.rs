@@ -9,7 +9,7 @@ use skep_client::{
 };
 
 use super::{
-    Origin, Pruning, Record, account_name, audit_pruning, binding_name, entry, preview_pruning, prune, pulled,
+    Origin, Pruning, Record, account_name, audit_pruning, binding_name, entry, plan_pruning, prune, pulled,
 };
 use crate::{
     authority::{Audit, Consent},
@@ -71,14 +71,28 @@ pub async fn remove(
     ctx.print(&format!("application {} removed\n", meta.name))
 }
 
-/// A line for each object that [`remove`] would delete or keep.
+/// Prints the plan of [`remove`].
 ///
 /// # Errors
 /// If the objects cannot be read.
-pub async fn removal_text(ctx: &Context, app: &Application, pruning: Pruning) -> anyhow::Result<String> {
+pub async fn print_removal(ctx: &Context, app: &Application, pruning: Pruning) -> anyhow::Result<()> {
     let record = removable(ctx, app, pruning).await?;
     audit(&record, pruning, Consent::Refused).await?.conclude(true)?;
-    Ok(preview_pruning(&record, (&[], &[]), pruning).await?.text)
+    // A stack's own plan also names the claims that no release lists, such as those for the volumes of its images.
+    if app
+        .spec
+        .releases
+        .last()
+        .is_some_and(|last| last.method == ReleaseMethod::Stack)
+    {
+        let options = RemoveOptions {
+            volumes: pruning.delete_claims,
+            dry_run: true,
+            ..RemoveOptions::default()
+        };
+        return stack::remove(ctx, &app.metadata.namespace, options).await;
+    }
+    crate::plan::print(ctx, &plan_pruning(&record, (&[], &[]), pruning).await?)
 }
 
 async fn audit<'a>(record: &Record<'a>, pruning: Pruning, consent: Consent) -> anyhow::Result<Audit<'a>> {
@@ -176,8 +190,8 @@ impl Record<'_> {
         pruning: Pruning,
     ) -> anyhow::Result<String> {
         let record = self.of_child(child).await?;
-        let preview = preview_pruning(&record, (&[], &[]), self.pruning_of(child, pruning));
-        Ok(Box::pin(preview).await?.text)
+        let preview = plan_pruning(&record, (&[], &[]), self.pruning_of(child, pruning));
+        Ok(Box::pin(preview).await?.text())
     }
 
     /// A release deletes only as much as both the parent and the child allow.

@@ -12,6 +12,13 @@ impl Record<'_> {
         })
     }
 
+    /// True if one of the releases with this content has worked.
+    pub(crate) fn has_deployed(&self, digest: &str) -> bool {
+        let has_worked = [ReleasePhase::Deployed, ReleasePhase::Superseded];
+        let mut releases = self.app.spec.releases.iter();
+        releases.any(|release| release.digest == digest && has_worked.contains(&release.phase))
+    }
+
     /// Fails for the content of the revision that a pull has rejected. A new bundle is made on purpose, and gets its attempt.
     pub(crate) fn check_is_not_rejected(&self, digest: &str) -> Result<(), String> {
         let app = &self.app;

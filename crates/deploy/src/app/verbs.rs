@@ -4,7 +4,9 @@ use anyhow::Context as _;
 use skep_api::{Application, ApplicationRelease, Kind, ReleaseMethod, ReleasePhase, duration};
 use skep_client::{Context, ResourceId, documents::Document, live, reads};
 
-use super::{Content, Origin, Pruning, Record, heal_chart, preview_pruning, record_revisions, store};
+use super::{
+    Content, Origin, Pruning, Record, heal_chart, plan_pruning, record_revisions, saved_data, store,
+};
 use crate::{
     authority::{Audit, HelmVerb, RecordRef, check_helm, disown_last_revision},
     bundle,
@@ -71,16 +73,34 @@ pub async fn roll_back(
     number: Option<i32>,
     options: &InstallOptions,
 ) -> anyhow::Result<()> {
-    let name = &app.metadata.name;
+    let release = rollback_target(app, number)?;
+    apply(ctx, app, (release, release.rollback_source()), options).await?;
+    if let Some(advice) = saved_data::advice(app, release.number).filter(|_| !options.restores_data) {
+        ctx.note(advice);
+    }
+    Ok(())
+}
+
+/// The release with this number; by default the last one that was deployed before the present one.
+///
+/// # Errors
+/// If there is none.
+pub fn rollback_target(app: &Application, number: Option<i32>) -> anyhow::Result<&ApplicationRelease> {
+    if number.is_some() {
+        return release_of(app, number);
+    }
     let has_worked = [ReleasePhase::Deployed, ReleasePhase::Superseded];
     let mut earlier = app.spec.releases.iter().rev().skip(1);
-    let release = match number {
-        Some(_) => release_of(app, number)?,
-        None => earlier.find(|release| has_worked.contains(&release.phase)).with_context(|| {
-            format!("{name} has no earlier release that was deployed: {} lists its releases, and {} removes it", app.command("history"), app.command("rm"))
-        })?,
-    };
-    apply(ctx, app, (release, release.rollback_source()), options).await
+    earlier
+        .find(|release| has_worked.contains(&release.phase))
+        .with_context(|| {
+            format!(
+                "{} has no earlier release that was deployed: {} lists its releases, and {} removes it",
+                app.metadata.name,
+                app.command("history"),
+                app.command("rm")
+            )
+        })
 }
 
 /// Goes back to the deployed release after a failure; returns the failure, with what became of it.
@@ -163,11 +183,11 @@ pub(super) async fn documents(
             .objects
             .iter_mut()
             .for_each(|object| object.chart.clear());
-        let dropped = preview_pruning(&record, (&objects, &app.spec.charts), Pruning::default()).await?;
+        let dropped = plan_pruning(&record, (&objects, &app.spec.charts), Pruning::default()).await?;
         return Ok(Stored {
             documents,
             records: vec![found.record],
-            deletions: dropped.text,
+            deletions: dropped.text(),
         });
     }
     let session = Session {
@@ -284,8 +304,17 @@ pub(super) async fn apply(
         return helm_rollback(ctx, name, release.number, options).await;
     }
     let content: Content = store::read(ctx, app, release).await?;
+    let reuse = match app.spec.releases.last() {
+        Some(last) if last != release => Reuse::RollBack,
+        _ if release.phase == ReleasePhase::Deployed => Reuse::Repeat,
+        // The next attempt of a rollback is one too.
+        _ if release.is_rollback() => Reuse::RollBack,
+        _ => Reuse::Restore,
+    };
     if release.method == ReleaseMethod::Stack {
         let options = DeployOptions {
+            reuse,
+            restores_data: options.restores_data,
             prune: !options.pruning.is_off && app.spec.releases.last() != Some(release),
             quiet: options.quiet,
             consent: options.consent(),
@@ -306,12 +335,6 @@ pub(super) async fn apply(
     if !options.dry_run {
         bundle::restore_images(ctx, &content.images, &release.source).await?;
     }
-    let is_repeated = release.phase == ReleasePhase::Deployed && app.spec.releases.last() == Some(release);
-    let reuse = if is_repeated {
-        Reuse::Repeat
-    } else {
-        Reuse::Restore
-    };
     release::install(
         ctx,
         Request {

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use skep_api::{Application, ApplicationObject, ObjectKey, Resource};
 use skep_image_registry::digest_of;
 
-use crate::{app::Record, release::entries, sync_order::generate_name};
+use crate::{app::Record, release::entries, released::generate_name};
 
 /// Has only hashes, as a name may be made of a site's variables. Later programs have to read it, so fields are only added.
 #[derive(Debug, Default, Serialize, Deserialize)]

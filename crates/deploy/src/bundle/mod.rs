@@ -88,13 +88,14 @@ pub async fn install(
         .retry(async || DiskSpace::survey(transfer, &images, nodes).await)
         .await?;
     let mut installation = Installation::prepare(session, request).await?;
-    let mut plan = images.text() + &installation.plan().await?;
+    installation.plan().await?;
     if bundle.file_size(Inventory::FILE).is_some() {
-        plan += &bundle
-            .json::<Inventory>(Inventory::FILE)?
-            .text(&installation.record);
+        let inventory = bundle.json::<Inventory>(Inventory::FILE)?;
+        installation.note(inventory.text(&installation.record));
     }
-    session.print_line(&(plan + &disk_space.text()))?;
+    installation.note(disk_space.text());
+    session.print_line(&images.text())?;
+    installation.print_plan()?;
     let absent = session
         .retry(async || images::absent(transfer, installation.all_objects()).await)
         .await?;

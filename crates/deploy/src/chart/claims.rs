@@ -6,12 +6,10 @@ use anyhow::{Context as _, bail};
 use serde_json::Value;
 use skep_api::{Kind, yaml};
 use skep_client::{Context, Header, ResourceId, discovery, reads};
+use skep_deploy_plan::{cascade::resolve, dropped::holds_data};
 
 use super::helm::{Helm, capture};
-use crate::{
-    cascade::{Cascade, resolve},
-    marks,
-};
+use crate::{cascade::read_cascade, marks};
 
 /// The objects of a release whose deletion erases data: that of volumes, or the objects of a definition. Helm would also
 /// delete the objects that its manifest protects only for Flux or Argo CD, so these count too.
@@ -70,7 +68,7 @@ impl DataHolders {
             .iter()
             .filter_map(|document| Some((holders.id(document)?, document)))
             .unzip();
-        let cascade = Cascade::read(ctx, &ids).await?;
+        let cascade = read_cascade(ctx, &ids).await?;
         let losses = cascade.losses(&ids);
         for (id, document) in ids.iter().zip(documents) {
             let consequence = match (losses.of(id), marks::against_deletion(document)) {
@@ -189,19 +187,4 @@ pub(crate) fn chart_object(kinds: &[Kind], document: &Value, namespace: &str) ->
 
 pub(crate) fn is_kept(object: &Value) -> bool {
     Header::of(object).annotation("helm.sh/resource-policy") == Some("keep")
-}
-
-pub(crate) fn holds_data(document: &Value) -> bool {
-    match Kind::from_name(Header::of(document).kind()) {
-        Some(
-            Kind::PersistentVolumeClaim
-            | Kind::VolumeSnapshot
-            | Kind::Namespace
-            | Kind::CustomResourceDefinition,
-        ) => true,
-        Some(Kind::StatefulSet) => {
-            document["spec"]["persistentVolumeClaimRetentionPolicy"]["whenDeleted"] == "Delete"
-        }
-        _ => false,
-    }
 }

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, path::PathBuf};
 
 use anyhow::{anyhow, bail, ensure};
 use serde_json::Value;
-use skep_api::{ApplicationObject, duration, rollout::KINDS, yaml};
+use skep_api::{ApplicationObject, duration, yaml};
 use skep_client::{
     Context,
     documents::{self, Document},
@@ -12,23 +12,14 @@ use skep_client::{
     text::read_text,
 };
 use skep_deploy_bundle::Bundle;
-use skep_proto::WriteResult;
-use tokio::time::{Instant, timeout_at};
+use skep_deploy_plan::{Action, Plan};
 
 use crate::{
     app::{self, Content, Origin, Record, entry},
-    apply::apply_strictly,
     bundle::{self, SiteOptions},
-    marks, plan,
-    release::{self, InstallOptions, Request, Session, is_transient},
-    rollout, sync_order,
+    release::{self, InstallOptions, Installation, Request, Session},
+    released, sync_order,
 };
-
-/// For recording the end of a release, after the time for its workloads.
-const RECORD_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(10);
-
-/// For workloads to stay ready, besides one timeout for their relapses and one for the pruning.
-const STEADY_MARGIN: std::time::Duration = std::time::Duration::from_secs(30);
 
 /// The release that a fleet is brought to.
 pub enum Release {
@@ -53,8 +44,6 @@ struct Manifests<'a> {
     documents: Vec<Document>,
     /// The entries of the documents, and of the manifests whose kinds an earlier wave defines.
     wanted: Vec<ApplicationObject>,
-    /// True if it has waves or hooks, or has or drops Applications.
-    is_ordered: bool,
 }
 
 impl Release {
@@ -69,8 +58,8 @@ impl Release {
                     wanted,
                     ..
                 } = Manifests::open(ctx, origin, files, false).await?;
-                let dropped = app::preview_pruning(&record, (&wanted, &[]), app::Pruning::default()).await?;
-                Ok((documents, dropped.deletions))
+                let dropped = app::deletions(&record, (&wanted, &[]), app::Pruning::default()).await?;
+                Ok((documents, dropped))
             }
         }
     }
@@ -86,31 +75,32 @@ impl Release {
                 return installed.map(|()| "installed".to_owned());
             }
         };
-        let deadline = Instant::now() + options.timeout;
-        let opening = Manifests::open(ctx, origin, files, options.roll_back);
-        let mut manifests = timeout_at(deadline, opening)
+        let session = Session { ctx, options };
+        let planning = async {
+            let Manifests { content, .. } = Manifests::open(ctx, origin, files, options.roll_back).await?;
+            Box::pin(Installation::planned(
+                &session,
+                Request::new(origin.clone(), content),
+            ))
             .await
-            .map_err(|_| silent(options))??;
-        if manifests.is_ordered {
-            let request = Request::new(origin.clone(), manifests.content);
-            return Box::pin(release::install(ctx, request, options))
-                .await
-                .map(|()| "installed".to_owned());
-        }
-        let outcome = manifests.apply(ctx, options, deadline).await;
-        if !outcome.as_ref().is_err_and(is_transient) {
-            let ending = manifests.record.end(outcome.as_ref().err());
-            // A cluster that is silent keeps the release pending.
-            if let Ok(ended) = tokio::time::timeout(RECORD_TIMEOUT, ending).await {
-                ended?;
-            }
-        }
-        match outcome {
-            Err(failure) if options.roll_back && !is_transient(&failure) => {
-                Err(app::recover(&manifests.record, failure, options).await)
-            }
-            outcome => outcome,
-        }
+        };
+        let installation = tokio::time::timeout(options.timeout, planning)
+            .await
+            .map_err(|_| anyhow!("no answer within {}", duration::human(options.timeout)))??;
+        let changes = summary(&installation.plan);
+        Box::pin(installation.execute()).await.map(|()| changes)
+    }
+}
+
+fn summary(plan: &Plan) -> String {
+    let written = plan.steps.iter().filter(|step| step.written().is_some()).count();
+    let changed = plan.changes().filter(|step| step.written().is_some()).count();
+    let deleted = plan
+        .changes()
+        .filter(|step| matches!(step.action, Action::Stop | Action::Delete));
+    match deleted.count() {
+        0 => format!("{changed} of {written} objects changed"),
+        deleted => format!("{changed} of {written} objects changed, {deleted} deleted"),
     }
 }
 
@@ -141,7 +131,7 @@ impl<'a> Manifests<'a> {
         }
         files
             .iter_mut()
-            .for_each(|(_, manifests)| marks::retain_released(ctx, manifests));
+            .for_each(|(_, manifests)| released::retain_released(ctx, manifests));
         let is_ordered = files
             .iter()
             .flat_map(|(_, manifests)| manifests)
@@ -156,100 +146,12 @@ impl<'a> Manifests<'a> {
         let mut wanted = release::entries(&late, ctx.namespace());
         wanted.extend(documents.iter().map(|document| entry(&document.id)));
         check_skipped(&record, &wanted, skipped)?;
-        let app = record.app();
-        let has_children = wanted
-            .iter()
-            .chain(&app.spec.objects)
-            .any(|object| app.is_child(object));
         Ok(Self {
-            is_ordered: is_ordered || has_children,
+            record,
+            content,
+            documents,
             wanted,
-            record,
-            content,
-            documents,
         })
-    }
-
-    async fn apply(
-        &mut self,
-        ctx: &Context,
-        options: &InstallOptions,
-        deadline: Instant,
-    ) -> anyhow::Result<String> {
-        let Self {
-            record,
-            content,
-            documents,
-            ..
-        } = self;
-        let wanted = self.wanted.clone();
-        let (namespaces, others) = documents
-            .split_at(documents.partition_point(|document| document.id.kind <= skep_api::Kind::Namespace));
-        let print_line = |line: &str| {
-            ctx.note(line);
-            Ok(())
-        };
-        let applying = async {
-            // The record may belong into one of them.
-            let mut changed = apply_all(ctx, namespaces).await?;
-            record.begin(content, &content.manifests, &[]).await?;
-            record.claim(&wanted).await?;
-            let stopped = app::stop_predecessors(
-                record,
-                (&wanted, &[]),
-                &content.manifests,
-                check_all(ctx, others),
-                options.pruning,
-                print_line,
-            )
-            .await?;
-            changed += apply_all(ctx, others).await?;
-            let pruned = app::prune_conflicting(
-                record,
-                (&wanted, &[]),
-                &content.manifests,
-                options.pruning,
-                print_line,
-            )
-            .await?;
-            anyhow::Ok((changed, stopped + pruned.deleted, pruned.is_pending))
-        };
-        let (changed, mut deleted, is_pending) = timeout_at(deadline, applying)
-            .await
-            .map_err(|_| silent(options))??;
-        for Document { id, .. } in documents
-            .iter()
-            .filter(|document| KINDS.contains(&document.id.kind))
-        {
-            let complete = timeout_at(deadline, rollout::until_complete(ctx, id)).await;
-            let limit = duration::human(options.timeout);
-            complete
-                .map_err(|_| anyhow!("{id} in namespace {} is not ready after {limit}", id.namespace))??;
-        }
-        let session = Session { ctx, options };
-        let ending = session.prune_when_steady(
-            record,
-            (&wanted, &[]),
-            &wanted,
-            is_pending.then_some(options.pruning),
-            print_line,
-        );
-        deleted += tokio::time::timeout(
-            options.timeout.saturating_mul(2).saturating_add(STEADY_MARGIN),
-            ending,
-        )
-        .await
-        .map_err(|_| silent(options))??
-        .deleted;
-        let pruned = if deleted > 0 {
-            format!(", {deleted} deleted")
-        } else {
-            String::new()
-        };
-        Ok(format!(
-            "{changed} of {} objects changed{pruned}",
-            documents.len()
-        ))
     }
 }
 
@@ -274,29 +176,6 @@ fn check_skipped(
         }
     }
     Ok(())
-}
-
-/// Fails if the server would refuse one of them.
-async fn check_all(ctx: &Context, documents: &[Document]) -> anyhow::Result<()> {
-    let documents = marks::updatable(ctx, documents.to_vec()).await?;
-    for batch in documents.chunks(plan::OBJECTS_MAX) {
-        let manifests = batch.iter().map(|document| document.value.clone()).collect();
-        plan::check(&plan::request(ctx, manifests).await?)?;
-    }
-    Ok(())
-}
-
-/// Returns how many have changed.
-async fn apply_all(ctx: &Context, documents: &[Document]) -> anyhow::Result<usize> {
-    let mut changed = 0;
-    for document in &marks::updatable(ctx, documents.to_vec()).await? {
-        changed += usize::from(apply_strictly(ctx, document, false).await?.result != WriteResult::Unchanged);
-    }
-    Ok(changed)
-}
-
-fn silent(options: &InstallOptions) -> anyhow::Error {
-    anyhow!("no answer within {}", duration::human(options.timeout))
 }
 
 fn site(app: Option<&String>) -> SiteOptions {

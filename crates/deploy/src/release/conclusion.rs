@@ -3,11 +3,12 @@
 use std::{cell::RefCell, time::Duration};
 
 use skep_api::ApplicationObject;
-
-use super::{
-    Installation, Session,
-    objects::{apply_all, entry_of},
+use skep_deploy_plan::{
+    Stage, Step,
+    sync_order::{Hook, Wave},
 };
+
+use super::{Installation, Session, objects::entry_of};
 use crate::{
     app::{self, Pruning, Record},
     rollout,
@@ -32,9 +33,19 @@ impl Installation<'_> {
         } else {
             self.prune_conflicting(wanted.0).await?
         };
-        let documents = self.objects.ordinary();
+        let steps = self
+            .plan
+            .steps
+            .iter()
+            .filter(|step| step.stage != Stage::Namespaces);
+        let ordinary = steps
+            .filter_map(Step::written)
+            .filter(|new| Hook::of(&new.object).is_none());
+        let documents = Vec::from_iter(ordinary.cloned());
         if is_moving {
-            apply_all(session, &documents).await?;
+            session
+                .run(&self.plan_now(Stage::Wave(Wave::DEFAULT), &documents).await?)
+                .await?;
         }
         let record = &mut self.record;
         session
@@ -42,7 +53,7 @@ impl Installation<'_> {
             .await?;
         if options.wait {
             super::snapshot::wait(session, &self.content).await?;
-            let ready = session.wait_for_all(&documents).await;
+            let ready = session.wait_for_all(&self.plan).await;
             if ready.is_err() && is_pending && !options.roll_back {
                 session.ctx.note(
                     "Pruning is not finished; if the release needs the room, --wait=false prunes at once.",
@@ -80,7 +91,7 @@ impl Installation<'_> {
             app::prune_conflicting(
                 &mut self.record,
                 (objects, &names),
-                &self.all,
+                &self.wanted.manifests,
                 self.pruning,
                 print_line,
             )
@@ -126,8 +137,7 @@ impl Installation<'_> {
 
     /// The entries of a release that is applied.
     async fn installed_entries(&self) -> anyhow::Result<Vec<ApplicationObject>> {
-        let documents = self.objects.documents(self.session.ctx, true).await?;
-        let mut entries = Vec::from_iter(documents.iter().map(entry_of));
+        let mut entries = self.objects.lasting_entries(self.session.ctx).await?;
         for chart in &self.charts {
             entries.extend(chart.entries(self.session, &self.record.app().spec).await?);
         }

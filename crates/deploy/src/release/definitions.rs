@@ -3,6 +3,7 @@
 use serde_json::Value;
 use skep_api::yaml;
 use skep_client::{Header, documents::Document, errors, reads};
+use skep_deploy_plan::Detail;
 use skep_proto::WriteResult;
 use tokio::process::Command;
 
@@ -10,7 +11,7 @@ use super::{
     documents::typed,
     session::{Session, is_transient},
 };
-use crate::{apply::apply_strictly, chart::helm::capture};
+use crate::{apply::apply_strictly, chart::helm::capture, execute::effect_of};
 
 /// The definitions of one release.
 #[derive(Default)]
@@ -53,23 +54,19 @@ impl Definitions {
         Ok(Self(missing))
     }
 
-    /// Applies them, and returns a line for each whose spec changes. A refusal is a warning: the definition may be an administrator's.
-    pub(super) async fn apply(&self, session: &Session<'_>, dry_run: bool) -> anyhow::Result<String> {
-        let mut lines = String::new();
+    /// Applies them, and returns each whose spec changes. A refusal is a warning: the definition may be an administrator's.
+    pub(super) async fn apply(&self, session: &Session<'_>, dry_run: bool) -> anyhow::Result<Vec<Detail>> {
+        let mut changed = Vec::new();
         for document in &self.0 {
             let before = reads::find(session.ctx, &document.id).await.ok().flatten();
             match apply_strictly(session.ctx, document, dry_run).await {
                 // The first apply to a definition that Helm has created only changes its field managers.
                 Ok(written) if before.is_some_and(|before| before["spec"] == written.object["spec"]) => {}
                 Ok(written) if written.result == WriteResult::Unchanged => {}
-                Ok(written) => {
-                    let sign = if written.result == WriteResult::Created {
-                        '+'
-                    } else {
-                        '~'
-                    };
-                    lines += &format!("    {sign} {}\n", document.id);
-                }
+                Ok(written) => changed.push(Detail::Part {
+                    action: effect_of(written.result),
+                    name: document.id.to_string(),
+                }),
                 Err(error) if is_transient(&error) => return Err(error),
                 Err(error) => {
                     session.ctx.warn(format_args!(
@@ -80,7 +77,7 @@ impl Definitions {
                 }
             }
         }
-        Ok(lines)
+        Ok(changed)
     }
 }
 

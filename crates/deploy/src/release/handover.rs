@@ -26,7 +26,7 @@ impl Installation<'_> {
         // Their paths may be gone at this revision.
         let mut outdated = self.record.dropped_children(wanted);
         // The pruning waits until these children have pulled.
-        let own = self.announced(&self.all, self.session.ctx.namespace());
+        let own = self.announced(&self.wanted.manifests, self.session.ctx.namespace());
         outdated.extend(own.iter().map(|child| child.metadata.key()));
         for index in 0.. {
             let Some(other) = self.record.others.get_mut(index) else {

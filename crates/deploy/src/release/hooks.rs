@@ -1,36 +1,21 @@
 //! [`HookRun`]: runs each Job of a release's waves once, also if the release is interrupted and resumed.
 
-use std::time::Duration;
-
 use anyhow::Context as _;
 use futures::future::try_join_all;
-use serde_json::Value;
 use skep_api::marks::HOOK_RUN;
 use skep_api::{Application, Kind};
 use skep_client::{
-    Context, Header, ResourceId,
-    documents::Document,
-    live::Deletion,
-    reads,
+    Header, ResourceId, reads,
     writes::{delete_if_present, deletion, request_id},
 };
-use skep_proto::{DeleteRequest, Propagation};
-use tokio::time::Instant;
+use skep_deploy_plan::{Action, Item, Step, dropped::holds_data};
 
 use super::{
+    failed_hooks,
     readiness::has_succeeded,
     session::{Session, is_transient},
 };
-use crate::{
-    app::Record,
-    cascade::data_deleted_with,
-    chart::{claims::holds_data, helm::HelmError},
-    marks,
-    sync_order::Hook,
-};
-
-/// For the pods of an earlier hook to end.
-const DELETION_TIMEOUT: Duration = Duration::from_mins(5);
+use crate::{app::Record, cascade::data_deleted_with, chart::helm::HelmError, marks, sync_order::Hook};
 
 /// The context of a failure after which a pull does not try the release again, as that would repeat a Job.
 #[derive(Debug, thiserror::Error)]
@@ -49,7 +34,7 @@ pub(super) struct HookRun {
     /// The number of waves whose Jobs have succeeded.
     completed: usize,
     /// The hooks of the waves that have begun.
-    pub hooks: Vec<Document>,
+    pub hooks: Vec<Item>,
 }
 
 impl HookRun {
@@ -78,40 +63,41 @@ impl HookRun {
             .await
     }
 
-    /// Prepares the documents of the wave with this index, and returns those to apply. The Jobs of earlier runs are deleted.
+    /// Returns the steps of the wave with this index that this run has yet to take. A hook is marked as this run's, and replaces
+    /// the one of an earlier run or wave, which the plan may not have seen.
     pub(super) async fn begin_wave(
         &mut self,
         session: &Session<'_>,
         index: usize,
-        documents: &[Document],
-    ) -> anyhow::Result<Vec<Document>> {
-        let ctx = session.ctx;
+        steps: Vec<Step>,
+    ) -> anyhow::Result<Vec<Step>> {
         let mark = format!("{}-{index}", self.id);
         let mut due = Vec::new();
-        for mut document in documents.iter().cloned() {
-            let hook = Hook::of(&document.value);
-            self.hooks.extend(hook.is_some().then(|| document.clone()));
-            if index < self.completed && runs(&document) {
+        for mut step in steps {
+            let Some(mut new) = step.written().cloned() else {
+                continue;
+            };
+            let hook = Hook::of(&new.object);
+            self.hooks.extend(hook.is_some().then(|| new.clone()));
+            if index < self.completed && runs(&new) {
                 continue;
             }
             if let Some(hook) = hook.filter(|hook| hook.runs) {
                 match session
-                    .retry(async || reads::find(ctx, &document.id).await)
+                    .retry(async || reads::find(session.ctx, &new.id).await)
                     .await?
                 {
-                    Some(live) if Header::of(&live).annotation(HOOK_RUN) == Some(mark.as_str()) => {
-                        continue;
-                    }
+                    Some(live) if Header::of(&live).annotation(HOOK_RUN) == Some(mark.as_str()) => continue,
                     Some(live) if hook.is_recreated || has_succeeded(&live).is_err() => {
-                        session
-                            .retry(async || delete(ctx, &document.id, &live).await)
-                            .await?;
+                        step.action = Action::Run;
+                        step.old = Some(Item::with_id(new.id.clone(), live));
                     }
                     _ => {}
                 }
-                document.value["metadata"]["annotations"][HOOK_RUN] = mark.as_str().into();
+                new.object["metadata"]["annotations"][HOOK_RUN] = mark.as_str().into();
+                step.new = Some(new);
             }
-            due.push(document);
+            due.push(step);
         }
         Ok(due)
     }
@@ -121,14 +107,17 @@ impl HookRun {
         &mut self,
         session: &Session<'_>,
         index: usize,
-        documents: &[Document],
+        documents: &[Item],
     ) -> anyhow::Result<bool> {
         if index < self.completed || !documents.iter().any(runs) {
             return Ok(false);
         }
         // All at once: a Job that has failed and deleted itself would pass for a success.
         let waits = documents.iter().filter(|one| runs(one)).map(async |one| {
-            let ended = session.wait_for(&one.id).await;
+            let mut ended = session.wait_for(&one.id).await;
+            if let Err(failure) = ended {
+                ended = Err(failed_hooks::with_output(session.ctx, &one.id, failure).await);
+            }
             ended.with_context(|| Permanent(format!("{} has not succeeded", one.id)))
         });
         try_join_all(waits).await?;
@@ -149,10 +138,10 @@ impl HookRun {
                 hook.is_deleted_on_failure
             }
         };
-        for Document { id, value, .. } in self.hooks.drain(..).rev() {
-            if Hook::of(&value).is_some_and(is_due) {
+        for hook in self.hooks.drain(..).rev() {
+            if Hook::of(&hook.object).is_some_and(is_due) {
                 session
-                    .retry(async || delete_unless_guarded(session, &id).await)
+                    .retry(async || delete_unless_guarded(session, &hook.id).await)
                     .await?;
             }
         }
@@ -160,8 +149,8 @@ impl HookRun {
     }
 }
 
-fn runs(document: &Document) -> bool {
-    document.id.kind == Kind::Job || Hook::of(&document.value).is_some_and(|hook| hook.runs)
+fn runs(document: &Item) -> bool {
+    document.id.kind == Kind::Job || Hook::of(&document.object).is_some_and(|hook| hook.runs)
 }
 
 /// An object with data or a mark is left to the pruning, which has the guards.
@@ -179,16 +168,4 @@ async fn delete_unless_guarded(session: &Session<'_>, id: &ResourceId) -> anyhow
     }
     delete_if_present(ctx, deletion(id)).await?;
     session.print_line(&format!("{id} deleted by its hook-delete-policy"))
-}
-
-/// Waits for the pods, so that no two migrations run at once.
-async fn delete(ctx: &Context, id: &ResourceId, live: &Value) -> anyhow::Result<()> {
-    let old = Deletion::of(id, live);
-    let request = DeleteRequest {
-        uid: old.uid.clone(),
-        propagation: Propagation::Foreground.into(),
-        ..deletion(id)
-    };
-    delete_if_present(ctx, request).await?;
-    old.wait(ctx, Instant::now() + DELETION_TIMEOUT).await
 }

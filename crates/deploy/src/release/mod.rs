@@ -6,11 +6,13 @@ mod conclusion;
 mod definitions;
 mod delays;
 mod documents;
+mod failed_hooks;
 mod handover;
 mod helm_record;
 mod hooks;
 mod namespaces;
 mod objects;
+mod planning;
 mod readiness;
 mod session;
 mod snapshot;
@@ -20,9 +22,11 @@ mod waves;
 use std::time::Duration;
 
 use serde_json::Value;
-use skep_api::{ApplicationObject, ObjectKey};
+use skep_api::ObjectKey;
 use skep_client::{Context, documents::Document};
 use skep_deploy_bundle::Bundle;
+pub use skep_deploy_plan::Reuse;
+use skep_deploy_plan::{Action, Live, Plan, Wanted};
 
 use self::{
     charts::{ChartRelease, Operator},
@@ -34,7 +38,7 @@ pub(crate) use self::{handover::entries, hooks::Permanent, session::Session, val
 use crate::{
     app::{self, Content, Origin, Pruning, Record, entry},
     authority::{Consent, RecordRef, Verdict},
-    marks, sync_order,
+    released, sync_order,
 };
 
 /// How a release is installed.
@@ -54,6 +58,8 @@ pub struct InstallOptions {
     pub skips_unchanged: bool,
     /// Goes back to the deployed release if this one fails.
     pub roll_back: bool,
+    /// True if the caller reverts the data after this rollback.
+    pub restores_data: bool,
     /// Reports only progress and warnings.
     pub quiet: bool,
     /// For changes that the author of a stored release, or of remembered values, could not make.
@@ -70,24 +76,14 @@ pub struct Request<'a> {
     pub forgets_values: bool,
     /// A release that is applied again leaves existing claims and definitions as they are.
     pub reuse: Reuse,
+    /// True if a parent chooses its content. A return to an earlier release is then a part of the parent's rollback.
+    pub follows_parent: bool,
     /// True to refuse objects that another application has; else they are shared, with a warning.
     pub is_exclusive: bool,
     /// The other applications of its source.
     pub siblings: Option<&'a dyn Siblings>,
     /// Brings Helm.
     pub bundle: Option<&'a Bundle>,
-}
-
-/// The origin of a release: new, from the history, or the deployed one.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Reuse {
-    /// A release that was never applied.
-    None,
-    /// A release of the history. It restores the objects of charts that Helm takes for unchanged, and leaves existing claims and
-    /// definitions as they are: an earlier state of them would lose data.
-    Restore,
-    /// The deployed release. As `Restore`, and a Job that has deleted itself after its end does not run again.
-    Repeat,
 }
 
 /// A release with the site's values and its application.
@@ -99,14 +95,14 @@ pub(crate) struct Installation<'a> {
     patch_records: Vec<RecordRef>,
     charts: Vec<ChartRelease>,
     objects: Objects,
-    /// The manifests and the charts' objects, once they are planned.
-    all: Vec<Value>,
-    /// Their entries. A chart may yet render otherwise.
-    planned: Vec<ApplicationObject>,
+    /// The inputs of the plan. A chart may yet render otherwise.
+    wanted: Wanted,
+    live: Live,
+    pub(crate) plan: Plan,
     siblings: Option<&'a dyn Siblings>,
     pruning: Pruning,
     is_exclusive: bool,
-    is_stored: bool,
+    reuse: Reuse,
     /// True for a new release with waves or hooks.
     is_ordered: bool,
     /// The applications that the release drops, with their descendants.
@@ -132,6 +128,7 @@ impl Request<'_> {
             content,
             forgets_values: false,
             reuse: Reuse::None,
+            follows_parent: false,
             is_exclusive: false,
             siblings: None,
             bundle: None,
@@ -154,11 +151,7 @@ impl Request<'_> {
 /// If the cluster would refuse an object, or a step fails.
 pub async fn install(ctx: &Context, request: Request<'_>, options: &InstallOptions) -> anyhow::Result<()> {
     let session = Session { ctx, options };
-    let mut installation = Installation::prepare(&session, request).await?;
-    session.print_line(&installation.plan().await?)?;
-    installation.check_claims().await?;
-    installation.objects.check()?;
-    Box::pin(installation.check_authority()).await?;
+    let installation = Installation::planned(&session, request).await?;
     if options.dry_run {
         return session.print_line("Nothing was changed (dry run)");
     }
@@ -166,6 +159,17 @@ pub async fn install(ctx: &Context, request: Request<'_>, options: &InstallOptio
 }
 
 impl<'a> Installation<'a> {
+    /// Makes, reports and checks the plan. Changes nothing.
+    pub(crate) async fn planned(session: &'a Session<'a>, request: Request<'a>) -> anyhow::Result<Self> {
+        let mut installation = Self::prepare(session, request).await?;
+        installation.plan().await?;
+        installation.print_plan()?;
+        installation.check_claims().await?;
+        installation.check_objects()?;
+        Box::pin(installation.check_authority()).await?;
+        Ok(installation)
+    }
+
     /// Changes nothing.
     pub(crate) async fn prepare(session: &'a Session<'a>, request: Request<'a>) -> anyhow::Result<Self> {
         let ctx = session.ctx;
@@ -183,20 +187,8 @@ impl<'a> Installation<'a> {
             .retry(async || Verdict::of(ctx, records, &[]).await)
             .await?;
         content.is_foreign = !verdict.is_trusted();
-        let mut charts = Vec::new();
-        for chart in &content.charts {
-            let new = async || {
-                ChartRelease::new(
-                    session,
-                    (&content, chart),
-                    request.bundle,
-                    request.forgets_values,
-                    (request.reuse, Operator::of(&verdict)),
-                )
-                .await
-            };
-            charts.push(session.retry(new).await?);
-        }
+        let how = (request.forgets_values, request.reuse, &verdict);
+        let mut charts = charts_of(session, &content, request.bundle, how).await?;
         content.values = charts.iter().filter_map(ChartRelease::site_values).collect();
         let names = Vec::from_iter(charts.iter().map(ChartRelease::name));
         let has_patches = !content.patches.is_empty();
@@ -234,79 +226,36 @@ impl<'a> Installation<'a> {
         let mut manifests = content.patched(ctx, |patch| {
             request.reuse == Reuse::None && !known.contains(patch)
         })?;
-        marks::retain_released(ctx, &mut manifests);
+        released::retain_released(ctx, &mut manifests);
         content.forbids_additions |= session.options.is_pull && request.reuse == Reuse::None;
         let digest = content.digest(&fingerprints(&charts));
         if session.options.skips_unchanged {
             record.check_is_not_rejected(&digest).map_err(Permanent)?;
         }
         let is_new = request.reuse != Reuse::Repeat && !record.is_deployed(&digest);
+        let goes_back = request.follows_parent && is_new && record.has_deployed(&digest);
+        let reuse = if goes_back { Reuse::RollBack } else { request.reuse };
+        if reuse == Reuse::RollBack {
+            manifests.retain(|manifest| !sync_order::is_applied_once(manifest));
+            charts.iter_mut().for_each(ChartRelease::roll_back);
+        }
         Ok(Self {
             session,
             record,
             is_ordered: is_new && manifests.iter().any(sync_order::is_ordered),
             dropped_children: Vec::new(),
-            objects: Objects::new(manifests, &charts, request.reuse, is_new),
+            objects: Objects::new(manifests, &charts, is_new),
             content,
             patch_records,
             charts,
-            all: Vec::new(),
-            planned: Vec::new(),
+            wanted: Wanted::default(),
+            live: Live::default(),
+            plan: Plan::default(),
             siblings: request.siblings,
             pruning: session.options.pruning,
             is_exclusive: request.is_exclusive,
-            is_stored: request.reuse != Reuse::None,
+            reuse,
         })
-    }
-
-    /// The planned changes, for people.
-    pub(crate) async fn plan(&mut self) -> anyhow::Result<String> {
-        let session = self.session;
-        self.plan_objects().await?;
-        let mut text = self.objects.text();
-        let mut wanted = self.objects.entries();
-        wanted.extend(self.objects.deferred_entries(session.ctx.namespace()));
-        self.all = self.objects.manifests();
-        for chart in &self.charts {
-            let objects = session.retry(async || chart.objects(session).await).await?;
-            wanted.extend(
-                session
-                    .retry(async || app::entries(session.ctx, &chart.name(), objects.clone()).await)
-                    .await?,
-            );
-            self.all.extend(objects);
-            let changes = session.retry(async || chart.changes(session).await).await?;
-            text += "\n";
-            text += &changes.unwrap_or_else(|| format!("= {} is unchanged\n", chart.title()));
-        }
-        self.anticipate_siblings(&wanted);
-        if !self.pruning.is_off {
-            self.dropped_children = self.record.dropped_children(&wanted);
-            self.record.assume_dropped(&self.dropped_children);
-        }
-        self.check_sharing(&wanted)?;
-        let dropped = session.retry(async || self.dropped(&wanted).await).await?.text;
-        if !dropped.is_empty() {
-            text += &format!(
-                "\nDropped since the last release of {}:\n{dropped}",
-                self.record.app().metadata.name
-            );
-        }
-        if !self.content.patches.is_empty() {
-            text += &format!("\nPatches of the site: {}\n", self.content.patches.len());
-        }
-        self.planned = wanted;
-        Ok(text)
-    }
-
-    pub(crate) async fn plan_objects(&mut self) -> anyhow::Result<()> {
-        let session = self.session;
-        if self.is_skipped() {
-            return session
-                .retry(async || self.objects.resolve(session.ctx).await)
-                .await;
-        }
-        session.retry(async || self.objects.plan(session).await).await
     }
 
     fn is_skipped(&self) -> bool {
@@ -320,12 +269,12 @@ impl<'a> Installation<'a> {
 
     /// The manifests and the objects of the charts, once they are planned.
     pub(crate) fn all_objects(&self) -> &[Value] {
-        &self.all
+        &self.wanted.manifests
     }
 
     /// Fails if the server would refuse a manifest.
     pub(crate) fn check_objects(&self) -> anyhow::Result<()> {
-        self.objects.check()
+        Ok(self.plan.check()?)
     }
 
     /// Fails if Helm would delete a claim.
@@ -342,7 +291,8 @@ impl<'a> Installation<'a> {
     pub(crate) async fn outdated_charts(&self) -> anyhow::Result<String> {
         let mut text = String::new();
         for chart in &self.charts {
-            text.extend(chart.changes(self.session).await?);
+            let change = chart.changes(self.session).await?;
+            text.extend((change.action != Action::Unchanged).then(|| change.text()));
         }
         Ok(text)
     }
@@ -352,8 +302,8 @@ impl<'a> Installation<'a> {
         let documents = self.objects.documents(self.session.ctx, are_installed).await?;
         let mut wanted = self.objects.deferred_entries(self.session.ctx.namespace());
         wanted.extend(documents.iter().map(|document| entry(&document.id)));
-        let dropped = self.dropped(&wanted).await?;
-        Ok((documents, dropped.deletions))
+        let deletions = app::deletions(&self.record, (&wanted, &self.chart_names()), self.pruning).await?;
+        Ok((documents, deletions))
     }
 
     /// As [`Self::manifests`], with the objects of the charts, and the records that all of them come from.
@@ -371,12 +321,14 @@ impl<'a> Installation<'a> {
     /// Records the release, and carries out the plan.
     pub(crate) async fn execute(mut self) -> anyhow::Result<()> {
         let session = self.session;
-        let objects = &self.objects;
         let charts = fingerprints(&self.charts);
-        objects.apply_namespaces(session, &self.charts).await?;
+        if self.objects.is_new && self.reuse != Reuse::RollBack {
+            session.retry(async || self.record.back_up_data().await).await?;
+        }
+        self.apply_namespaces().await?;
         let record = &mut self.record;
         let content = &self.content;
-        let all = &self.all;
+        let all = &self.wanted.manifests;
         session
             .retry(async || record.begin(content, all, &charts).await)
             .await?;
@@ -407,10 +359,29 @@ impl<'a> Installation<'a> {
             }
         }
     }
+}
 
-    async fn dropped(&self, wanted: &[ApplicationObject]) -> anyhow::Result<app::Preview> {
-        app::preview_pruning(&self.record, (wanted, &self.chart_names()), self.pruning).await
+async fn charts_of(
+    session: &Session<'_>,
+    content: &Content,
+    bundle: Option<&Bundle>,
+    (forgets_values, reuse, verdict): (bool, Reuse, &Verdict),
+) -> anyhow::Result<Vec<ChartRelease>> {
+    let mut charts = Vec::new();
+    for chart in &content.charts {
+        let new = async || {
+            ChartRelease::new(
+                session,
+                (content, chart),
+                bundle,
+                forgets_values,
+                (reuse, Operator::of(verdict)),
+            )
+            .await
+        };
+        charts.push(session.retry(new).await?);
     }
+    Ok(charts)
 }
 
 /// The name and the fingerprint of each chart.

@@ -1,20 +1,25 @@
 //! Waits for the workloads, Jobs and child applications of a release.
 
-use anyhow::{Context as _, bail};
+use anyhow::bail;
 use serde_json::Value;
-use skep_api::{Application, ConditionStatus, Job, Kind, health::Health, rollout::KINDS};
-use skep_client::{Header, ResourceId, documents::Document, live};
+use skep_api::{Application, ConditionStatus, Job, Kind, health::Health};
+use skep_client::{Header, ResourceId, live};
+use skep_deploy_plan::{Plan, Stage, Target};
 
-use super::{delays, session::Session};
+use super::{delays, failed_hooks, session::Session};
 use crate::rollout;
 
 impl Session<'_> {
-    /// Waits for the workloads and Jobs among the documents, at the end of a release.
-    pub(super) async fn wait_for_all(&self, documents: &[Document]) -> anyhow::Result<()> {
-        for Document { id, .. } in documents {
-            if id.kind == Kind::Job || KINDS.contains(&id.kind) {
-                let ready = self.wait_for(id).await;
-                ready.with_context(|| format!("the release is applied, but {id} is not ready"))?;
+    /// Takes the plan's steps that wait for health, at the end of a release.
+    pub(super) async fn wait_for_all(&self, plan: &Plan) -> anyhow::Result<()> {
+        for step in plan.stage(Stage::Health) {
+            if let Target::Object(id) = &step.target
+                && let Err(mut failure) = self.wait_for(id).await
+            {
+                if id.kind == Kind::Job {
+                    failure = failed_hooks::with_output(self.ctx, id, failure).await;
+                }
+                return Err(failure.context(format!("the release is applied, but {id} is not ready")));
             }
         }
         Ok(())

@@ -4,10 +4,11 @@ use std::time::{Duration, Instant};
 
 use skep_api::Kind;
 use skep_client::{Context, ResourceId, errors, reads};
+use skep_deploy_plan::{Plan, Step, Vocabulary};
 use skep_image_registry::Error;
 
 use super::InstallOptions;
-use crate::chart::helm::HelmError;
+use crate::{chart::helm::HelmError, execute::Executor};
 
 const RETRY_DELAY: Duration = Duration::from_secs(2);
 
@@ -22,6 +23,23 @@ impl Session<'_> {
             return Ok(());
         }
         self.ctx.print(&format!("{}\n", text.trim_start()))
+    }
+
+    pub(crate) fn print_plan(&self, plan: &Plan) -> anyhow::Result<()> {
+        if self.options.quiet {
+            return Ok(());
+        }
+        crate::plan::print(self.ctx, plan)
+    }
+
+    /// Carries out steps of an application, and outlasts a lost connection.
+    pub(super) async fn run<'s>(&self, steps: impl IntoIterator<Item = &'s Step>) -> anyhow::Result<()> {
+        let print_line = |line: &str| self.print_line(line);
+        let executor = Executor {
+            session: Some(self),
+            ..Executor::new(self.ctx, Vocabulary::Kubernetes, &print_line)
+        };
+        executor.run(steps).await
     }
 
     /// Repeats an idempotent step while the cluster is unavailable, up to the timeout.
@@ -39,7 +57,7 @@ impl Session<'_> {
     }
 
     /// As [`Self::resume`], for the errors that `may_pass`.
-    pub(super) async fn repeat<T>(
+    pub(crate) async fn repeat<T>(
         &self,
         may_pass: impl Fn(&anyhow::Error) -> bool,
         position: impl Fn() -> u64,

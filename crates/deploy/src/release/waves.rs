@@ -4,19 +4,20 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use skep_api::{Application, ApplicationObject, Kind, rollout::KINDS};
-use skep_client::{ResourceId, documents::Document, errors::one_line, live};
+use skep_client::{ResourceId, errors::one_line};
+use skep_deploy_plan::{
+    Action, Item, Reuse, Stage, Step,
+    sync_order::{Hook, Phase, Wave},
+};
 use tokio::time::{Instant, timeout_at};
 
 use super::{
     Installation,
     hooks::{HookRun, Permanent, is_permanent},
-    objects::{Objects, apply_all, entry_of},
+    objects::entry_of,
     session::is_transient,
 };
-use crate::{
-    app,
-    sync_order::{self, Hook, Phase, Wave},
-};
+use crate::app;
 
 /// How long a pull waits for a wave before it frees its slot, which the children in that wave may need.
 const PULL_WAIT_MAX: Duration = Duration::from_secs(5);
@@ -61,7 +62,7 @@ impl Installation<'_> {
         let mut wanted = self.objects.entries();
         let is_moving = wanted.iter().any(|object| self.leaves_chart(object));
         self.claim(&wanted).await?;
-        let mut waves = Vec::from_iter(self.objects.waves());
+        let mut waves = Vec::from_iter(self.wanted.waves());
         waves.retain(|wave| wave.phase != Phase::SyncFail);
         let first_of_sync = waves.partition_point(|wave| wave.phase < Phase::Sync);
         for (index, &wave) in waves.iter().enumerate() {
@@ -79,15 +80,19 @@ impl Installation<'_> {
             }
             let next = waves.get(index + 1);
             if wave.phase == Phase::Sync && next.is_some_and(|next| next.phase == Phase::PostSync) {
-                self.prune_conflicting(&[&wanted[..], &self.planned].concat())
+                self.prune_conflicting(&[&wanted[..], &self.wanted.entries].concat())
                     .await?;
             }
-            documents.retain(|document| next.is_some() || Hook::of(&document.value).is_some());
+            documents.retain(|document| next.is_some() || Hook::of(&document.object).is_some());
             let advanced = run.complete_wave(session, index, &documents).await;
             if advanced.with_context(|| wave.to_string())? {
                 run.save(session, &self.record).await?;
             }
-            if next.is_some() {
+            if self
+                .plan
+                .stage(Stage::Wave(wave))
+                .any(|step| step.action == Action::Wait)
+            {
                 self.await_health(wave, &entries).await?;
                 session
                     .retry(async || self.record.check_is_current().await)
@@ -97,10 +102,10 @@ impl Installation<'_> {
         run.delete_hooks(session, true).await?;
         if self.is_ordered {
             let lasting = session
-                .retry(async || self.objects.documents(session.ctx, true).await)
+                .retry(async || self.objects.lasting_entries(session.ctx).await)
                 .await?;
             wanted.retain(|object| !object.dropped);
-            wanted.extend(lasting.iter().map(entry_of));
+            wanted.extend(lasting);
         }
         Box::pin(self.conclude((&wanted, &names), is_moving)).await
     }
@@ -124,35 +129,39 @@ impl Installation<'_> {
     async fn stop_predecessors(&mut self) -> anyhow::Result<()> {
         let session = self.session;
         let names = self.chart_names();
+        self.plan.check()?;
         let stop = async || {
             self.record.mark_children_dropped(&self.dropped_children).await?;
             app::stop_predecessors(
                 &mut self.record,
-                (&self.planned, &names),
-                &self.all,
-                std::future::ready(self.objects.check()),
+                (&self.wanted.entries, &names),
+                &self.wanted.manifests,
                 self.pruning,
                 |line| session.print_line(line),
             )
             .await
         };
-        session.retry(stop).await.map(drop)
+        session.retry(stop).await
     }
 
     /// Returns the documents of the wave.
-    async fn apply_wave(
-        &mut self,
-        run: &mut HookRun,
-        index: usize,
-        wave: Wave,
-    ) -> anyhow::Result<Vec<Document>> {
+    async fn apply_wave(&mut self, run: &mut HookRun, index: usize, wave: Wave) -> anyhow::Result<Vec<Item>> {
         let session = self.session;
-        let mut documents = self.objects.planned_in(wave);
-        sort_children(&mut documents);
-        apply_all(session, &run.begin_wave(session, index, &documents).await?).await?;
+        let stage = Stage::Wave(wave);
+        let planned = Vec::from_iter(
+            self.plan
+                .stage(stage)
+                .filter(|step| step.written().is_some())
+                .cloned(),
+        );
+        let mut documents = Vec::from_iter(planned.iter().filter_map(Step::written).cloned());
+        session
+            .run(&run.begin_wave(session, index, planned).await?)
+            .await?;
         let late = self.objects.late_in(session.ctx, wave).await?;
         self.claim(&Vec::from_iter(late.iter().map(entry_of))).await?;
-        Objects::apply_deferred(session, run.begin_wave(session, index, &late).await?).await?;
+        let steps = self.plan_now(stage, &late).await?;
+        session.run(&run.begin_wave(session, index, steps).await?).await?;
         documents.extend(late);
         Ok(documents)
     }
@@ -166,7 +175,7 @@ impl Installation<'_> {
             session
                 .retry(async || chart.deploy(session, self.content.is_foreign).await)
                 .await?;
-            if self.is_stored {
+            if self.reuse != Reuse::None {
                 let heal = async || {
                     let (documents, mut records) = chart.documents(session).await?;
                     records.extend(self.content.records.iter().cloned());
@@ -180,13 +189,15 @@ impl Installation<'_> {
                 };
                 session.print_line(session.retry(heal).await?.trim_end())?;
             }
-            let deferred = self.objects.deferred_after(session, index).await?;
+            let deferred = self.objects.deferred_after(session.ctx, index).await?;
             let mut listed = session
                 .retry(async || chart.entries(session, &self.record.app().spec).await)
                 .await?;
             listed.extend(deferred.iter().map(entry_of));
             self.claim(&listed).await?;
-            Objects::apply_deferred(session, deferred).await?;
+            session
+                .run(&self.plan_now(Stage::Wave(Wave::DEFAULT), &deferred).await?)
+                .await?;
             entries.extend(listed);
         }
         Ok(entries)
@@ -204,9 +215,9 @@ impl Installation<'_> {
                 continue;
             };
             let id = ResourceId::new(kind, &object.namespace, &object.name);
-            let ready = if !options.is_pull || !is_child && (options.roll_back || self.is_stored) {
+            let ready = if !options.is_pull || !is_child && (options.roll_back || self.reuse != Reuse::None) {
                 session.wait_for(&id).await
-            } else if self.is_stored {
+            } else if self.reuse != Reuse::None {
                 // No pull would resume a rollback.
                 continue;
             } else {
@@ -243,7 +254,7 @@ impl Installation<'_> {
         let session = self.session;
         run.delete_hooks(session, false).await?;
         let mut outcome = Ok(false);
-        for (index, wave) in self.objects.waves().into_iter().enumerate() {
+        for (index, wave) in self.wanted.waves().into_iter().enumerate() {
             if wave.phase == Phase::SyncFail && outcome.is_ok() {
                 let documents = self.apply_wave(run, index, wave).await?;
                 outcome = run.complete_wave(session, index, &documents).await.map(|_| true);
@@ -251,17 +262,5 @@ impl Installation<'_> {
         }
         run.delete_hooks(session, outcome.is_ok()).await?;
         outcome
-    }
-}
-
-/// Puts each Application after its dependencies, so that it does not take their old state for their readiness.
-fn sort_children(documents: &mut [Document]) {
-    let kinds = documents.chunk_by_mut(|one, other| one.id.kind == other.id.kind);
-    for children in kinds.filter(|chunk| chunk[0].id.kind == Kind::Application) {
-        let apps = children
-            .iter()
-            .filter_map(|child| live::typed(child.value.clone()).ok());
-        let depths = sync_order::dependency_depths(&Vec::from_iter(apps));
-        children.sort_by_cached_key(|child| depths.get(&app::entry(&child.id).key()).copied());
     }
 }

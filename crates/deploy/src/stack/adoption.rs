@@ -14,6 +14,7 @@ use super::{
     remove,
     starts::Starts,
     status::Service,
+    way_back,
 };
 
 impl Survey {
@@ -29,7 +30,7 @@ impl Survey {
     ) -> anyhow::Result<()> {
         for Adopted { volume, claim } in adopted {
             ctx.note(format_args!(
-                "Docker volume {volume} becomes claim {claim}, with its data; skep never erases it"
+                "Docker volume {volume} becomes volume {claim}, with its data; skep never erases it"
             ));
         }
         let running = self.running();
@@ -142,15 +143,21 @@ impl Survey {
     }
 }
 
-/// Removes a stack, and starts what its adoption has stopped, on the data as it is now.
+/// Removes a stack, copies its own volumes for the Compose `project`, and starts what its adoption has stopped, on the data as it is now.
 ///
 /// # Errors
-/// If the stack has adopted nothing that the local engine has; then it stays.
-pub async fn hand_back(ctx: &Context, stack: &str) -> anyhow::Result<()> {
+/// If the local engine lacks what the stack has adopted; then it stays.
+pub async fn hand_back(ctx: &Context, stack: &str, project: &str) -> anyhow::Result<()> {
     let record = record(ctx, stack).await?;
-    if record.is_empty() {
-        bail!("stack {stack} has stopped nothing of Compose or Swarm: leave out --hand-back");
+    let claims = way_back::own_claims(ctx, stack).await?;
+    if record.is_empty() && claims.is_empty() {
+        bail!(
+            "stack {stack} has stopped nothing of Compose or Swarm, and has created no volume: leave out --hand-back"
+        );
     }
+    docker::run(&["version"])
+        .await
+        .with_context(|| format!("stack {stack} stays: run this where Compose is to run"))?;
     for undo in &record {
         undo.check().await.with_context(|| {
             format!("stack {stack} stays: run this where it was adopted; or remove it without --hand-back, and start the project as before")
@@ -158,7 +165,19 @@ pub async fn hand_back(ctx: &Context, stack: &str) -> anyhow::Result<()> {
     }
     let starts = Starts::of(&record).await?;
     warn_of_old_images(ctx, stack, &record).await?;
-    remove(ctx, stack, RemoveOptions::default()).await?;
+    let options = RemoveOptions {
+        is_handed_back: true,
+        ..RemoveOptions::default()
+    };
+    remove(ctx, stack, options).await?;
+    for claim in &claims {
+        Box::pin(way_back::copy(ctx, claim, project)).await?;
+    }
+    if record.is_empty() {
+        return ctx.print(&format!(
+            "stack {stack} handed back: start it with `docker compose up -d`\n"
+        ));
+    }
     starts.run(ctx).await.with_context(|| {
         format!("stack {stack} is removed, but the project is not up: start it with `docker compose up -d`")
     })?;

@@ -1,24 +1,54 @@
 //! Stops, starts, restarts and scales the services of a stack.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use anyhow::{anyhow, bail};
 use skep_api::{ConditionStatus, Kind, Node, Pod, duration};
 use skep_client::{errors, reads};
 use skep_deploy_compose::CONTAINER_NAME;
+use skep_deploy_plan::stack::words::name_of;
 
 use super::{
     Services,
     inventory::{Item, POLL},
+    ports,
     run_state::{has_ended, is_finished, is_stopped},
     running::{self, is_idle},
     services::contains,
     status::Service,
-    wait,
+    wait::{self, Goal},
 };
 
 /// In these methods, no names mean all services, and `wait` is as in [`super::DeployOptions`].
 impl Services<'_> {
+    /// The services that a command without names acts on: the `enabled` ones of the project's files. Without files, a service
+    /// that has completed is left out, as it may be the set-up of a profile.
+    pub fn by_default(&self, enabled: Option<&BTreeSet<String>>) -> Vec<String> {
+        let is_meant = |service: &&Service| match enabled {
+            Some(enabled) => enabled.contains(service.name()),
+            None => !service.has_completed(),
+        };
+        let (meant, others): (Vec<&Service>, Vec<&Service>) = self.all.iter().partition(is_meant);
+        let why = if enabled.is_some() {
+            "not enabled in the files"
+        } else {
+            "completed"
+        };
+        for other in others {
+            self.ctx.note(format_args!(
+                "service {} is left alone ({why}): name it to include it",
+                other.name()
+            ));
+        }
+        meant
+            .into_iter()
+            .map(|service| service.name().to_owned())
+            .collect()
+    }
+
     /// Stops services. With `wait`, each is stopped once those that depend on it have ended.
     ///
     /// # Errors
@@ -75,6 +105,7 @@ impl Services<'_> {
             growing.extend(Some(self.get(name)?).filter(|_| *count > 0));
         }
         let named = self.select(&Vec::from_iter(counts.iter().map(|(name, _)| name.clone())))?;
+        ports::check_start(self.ctx, self.stack, &growing).await?;
         self.start_dependencies(&growing).await?;
         running::replace_ended_pods(self.ctx, self.stack, &growing).await?;
         for (name, count) in counts {
@@ -103,6 +134,7 @@ impl Services<'_> {
     }
 
     async fn start_all(&self, services: &[&Service]) -> anyhow::Result<()> {
+        ports::check_start(self.ctx, self.stack, services).await?;
         running::replace_ended_pods(self.ctx, self.stack, services).await?;
         for service in services {
             let workload = &service.workload;
@@ -187,18 +219,13 @@ impl Services<'_> {
     async fn wait_for(&self, services: &[&Service], wait: Option<Duration>) -> anyhow::Result<()> {
         let Some(timeout) = wait else { return Ok(()) };
         let workloads: Vec<Item> = services.iter().map(|service| service.workload.clone()).collect();
-        wait::until_up(
-            self.ctx,
-            self.stack,
-            (&workloads, &BTreeMap::new()),
-            timeout,
-            false,
-        )
-        .await
+        let limits = (&BTreeMap::new(), timeout);
+        wait::until(Goal::Healthy, self.ctx, self.stack, &workloads, limits, false).await
     }
 
     /// On standard error: the output of a one-off command stays its own.
     fn report(&self, service: &Service, word: &str) {
-        self.ctx.note(format_args!("{} {word}", service.workload.id));
+        self.ctx
+            .note(format_args!("{} {word}", name_of(&service.workload)));
     }
 }

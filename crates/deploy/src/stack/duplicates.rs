@@ -1,6 +1,6 @@
 //! Refuses a second copy of a service on the data of the first, as when a project is deployed under another name.
 
-use std::{collections::BTreeSet, path::Path};
+use std::collections::BTreeSet;
 
 use anyhow::bail;
 use serde_json::json;
@@ -10,24 +10,13 @@ use skep_api::{
     stack::{SERVICE, STACK},
 };
 use skep_client::{ResourceId, errors::if_permitted, live};
+use skep_deploy_plan::Data;
 
 use super::{
     deploy::Deploy,
     inventory::{self, Item, WORKLOADS},
 };
 use crate::app::Record;
-
-/// These hold no data of a service.
-const SYSTEM_PATHS: [&str; 8] = [
-    "/dev",
-    "/etc/localtime",
-    "/etc/timezone",
-    "/lib/modules",
-    "/proc",
-    "/run",
-    "/sys",
-    "/var/run",
-];
 
 impl Deploy<'_> {
     /// Services of different names may share a path, and a stack keeps the paths that it has.
@@ -108,9 +97,7 @@ fn writers(workload: &Item) -> impl Iterator<Item = (&str, &str)> {
                 .iter()
                 .find(|volume| volume.name == mount.name)?;
             let path = volume.host_path.as_ref()?.path.as_str();
-            let is_data = !SYSTEM_PATHS
-                .iter()
-                .any(|system| Path::new(path).starts_with(system));
+            let is_data = !Data::is_system_path(path);
             is_data.then_some((container.name.as_str(), path))
         })
     })

@@ -2,29 +2,21 @@
 
 use std::collections::BTreeSet;
 
-use skep_api::{Ingress, IngressServiceBackend, Service};
+use skep_api::{Ingress, IngressServiceBackend, Service, stack::STACK};
 use skep_client::{Context, errors::if_permitted, live};
+use skep_deploy_plan::{Item, Plan};
 
-use super::inventory::Item;
-
-/// `live` are the objects before the deployment, `wanted` those that it writes, and `deleted` those that it removes.
-pub(super) async fn warn(
-    ctx: &Context,
-    stack: &str,
-    (wanted, deleted): (&[Item], &[&Item]),
-    live: &[Item],
-) -> anyhow::Result<()> {
-    let changes = live.iter().filter_map(|old| {
-        let new = wanted.iter().find(|new| new.id == old.id);
-        let is_affected = new.is_some() || deleted.iter().any(|gone| gone.id == old.id);
-        let old = old.get::<Service>().filter(|_| is_affected)?;
-        Some((old, new.and_then(Item::get::<Service>)))
+/// Not of the stack's own, which follow their services.
+pub(super) async fn warn(ctx: &Context, stack: &str, plan: &Plan) -> anyhow::Result<()> {
+    let changes = plan.changes().filter_map(|step| {
+        let old = step.old.as_ref()?.get::<Service>()?;
+        Some((old, step.written().and_then(Item::get::<Service>)))
     });
     let changes = Vec::from_iter(changes);
     if changes.is_empty() {
         return Ok(());
     }
-    let ingresses = if_permitted(live::list_as::<Ingress>(ctx, stack, "").await)?;
+    let ingresses = if_permitted(live::list_as::<Ingress>(ctx, stack, &format!("{STACK}!={stack}")).await)?;
     for ingress in ingresses.into_iter().flatten() {
         let name = &ingress.metadata.name;
         let losses = backends(&ingress)

@@ -1,7 +1,8 @@
-//! Names the Docker volumes that Compose has left for a project, where a deployment does not take them over.
+//! Finds the Docker volumes that Compose has left for a project on other nodes. An upload takes them over; other deployments name them.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
+use anyhow::{bail, ensure};
 use futures::{StreamExt, stream};
 use skep_api::{Node, stack::member_name};
 use skep_client::{
@@ -15,27 +16,65 @@ use skep_proto::{VolumeOperation, VolumeStart, exec_input::Input, exec_output::O
 const TIMEOUT: Duration = Duration::from_secs(5);
 const NODES_AT_ONCE: usize = 32;
 
-/// Asks the other nodes for the volumes that are about to begin empty. Only an administrator may, and an agent of 1.0.0 cannot tell.
-pub(super) async fn warn_of_other_nodes(ctx: &Context, project: &Project, site: &Site, nodes: &[Node]) {
+/// A Docker volume of the project, in whose place the stack would begin with an empty one.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct LeftVolume {
+    name: String,
+    node: String,
+    is_busy: bool,
+}
+
+/// Asks the other nodes. Only an administrator may, and an agent of 1.0.0 cannot tell.
+pub(super) async fn on_other_nodes(
+    ctx: &Context,
+    project: &Project,
+    site: &Site,
+    nodes: &[Node],
+) -> Vec<LeftVolume> {
     let new = volumes(project)
         .filter(|(claim, name)| !site.claims.contains_key(claim) && !site.volumes.contains(name));
     let names = Vec::from_iter(new.map(|(_, name)| name));
     if names.is_empty() || site.is_restricted {
-        return;
+        return Vec::new();
     }
     let others = nodes
         .iter()
         .filter(|node| node.is_ready() && site.node.as_ref() != Some(&node.metadata.name));
     let requests = Vec::from_iter(others.map(|node| find(ctx, &node.metadata.name, &names)));
     let answers = stream::iter(requests).buffer_unordered(NODES_AT_ONCE);
-    let mut found: Vec<_> = answers.take_until(tokio::time::sleep(TIMEOUT)).collect().await;
+    let found: Vec<_> = answers.take_until(tokio::time::sleep(TIMEOUT)).collect().await;
+    let mut found = Vec::from_iter(found.into_iter().flatten().flatten());
     found.sort();
-    for (node, name) in found.iter().flatten().flatten() {
+    found
+}
+
+pub(super) fn warn(ctx: &Context, left: &[LeftVolume]) {
+    for LeftVolume { name, node, .. } in left {
         ctx.warn(format_args!(
             "node {node} has the Docker volume {name}, which is not taken over: the stack begins with an empty one. To go on with its \
              data, run `skep stack up --adopt` in the project's directory there, before this deployment or after `skep stack rm --volumes`"
         ));
     }
+}
+
+/// The node of each volume to take over.
+///
+/// # Errors
+/// If a container still writes to one, or two nodes have one of the same name.
+pub(super) fn to_adopt(left: &[LeftVolume]) -> anyhow::Result<BTreeMap<String, String>> {
+    let mut nodes = BTreeMap::new();
+    for LeftVolume { name, node, is_busy } in left {
+        ensure!(
+            !is_busy,
+            "a container on node {node} uses the Docker volume {name}, and nothing was changed: stop the Compose project there, or give the stack another name"
+        );
+        if let Some(other) = nodes.insert(name.clone(), node.clone()) {
+            bail!(
+                "the nodes {other} and {node} both have a Docker volume {name}, and nothing was changed: remove the one that is not needed, or give the stack another name"
+            );
+        }
+    }
+    Ok(nodes)
 }
 
 /// The volumes on this machine in whose place the stack has data of its own.
@@ -63,7 +102,7 @@ fn volumes(project: &Project) -> impl Iterator<Item = (String, String)> {
     Vec::from_iter(scoped).into_iter()
 }
 
-async fn find<'a>(ctx: &Context, node: &'a str, names: &[String]) -> Option<Vec<(&'a str, String)>> {
+async fn find(ctx: &Context, node: &str, names: &[String]) -> Option<Vec<LeftVolume>> {
     let start = VolumeStart {
         operation: VolumeOperation::Inspect.into(),
         node: node.to_owned(),
@@ -75,5 +114,30 @@ async fn find<'a>(ctx: &Context, node: &'a str, names: &[String]) -> Option<Vec<
         return None;
     };
     let found = names.iter().filter(|name| usage.engine_volumes.contains(name));
-    Some(Vec::from_iter(found.map(|name| (node, name.clone()))))
+    Some(Vec::from_iter(found.map(|name| LeftVolume {
+        name: name.clone(),
+        node: node.to_owned(),
+        is_busy: usage.busy_engine_volumes.contains(name),
+    })))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn left(name: &str, node: &str, is_busy: bool) -> LeftVolume {
+        LeftVolume {
+            name: name.to_owned(),
+            node: node.to_owned(),
+            is_busy,
+        }
+    }
+
+    #[test]
+    fn only_an_idle_volume_of_one_node_is_taken_over() {
+        let nodes = to_adopt(&[left("shop_db", "m1", false), left("shop_files", "m2", false)]).unwrap();
+        assert_eq!(Vec::from_iter(nodes.values()), ["m1", "m2"]);
+        assert!(to_adopt(&[left("shop_db", "m1", true)]).is_err());
+        assert!(to_adopt(&[left("shop_db", "m1", false), left("shop_db", "m2", false)]).is_err());
+    }
 }

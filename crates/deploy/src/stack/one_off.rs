@@ -164,15 +164,17 @@ impl Services<'_> {
                 let owned = json!({"metadata": {"ownerReferences": owners(pod)}});
                 live::merge(self.ctx, &policy.id, "", owned).await?;
             }
-            (Err(_), Some(policy)) => policy.delete(self.ctx).await?,
+            (Err(_), Some(policy)) => drop(crate::execute::deletion::delete(self.ctx, &policy, false).await?),
             (_, None) => {}
         }
-        live::typed(pod?.object)
+        live::typed(pod?.object.clone())
     }
 
     async fn create(&self, object: Value) -> anyhow::Result<Item> {
         let options = write_options(Validation::Strict, false);
-        Item::new(writes::create(self.ctx, object, options).await?.object)
+        Ok(Item::new(
+            writes::create(self.ctx, object, options).await?.object,
+        )?)
     }
 }
 

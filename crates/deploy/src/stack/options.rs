@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use skep_client::Context;
+use skep_deploy_plan::Reuse;
 
 use crate::authority::Consent;
 
@@ -35,6 +36,12 @@ pub struct DeployOptions {
     pub building: Building,
     /// How long to wait until all services are healthy; zero for no limit, `None` for not at all.
     pub wait: Option<Duration>,
+    /// Without `wait`: how long to wait until all containers have started, as `docker compose up -d` does.
+    pub start_timeout: Option<Duration>,
+    /// Where the release comes from.
+    pub reuse: Reuse,
+    /// True if the caller reverts the data after this rollback.
+    pub restores_data: bool,
     /// Goes back to the deployed release if this one fails.
     pub roll_back: bool,
     /// Applies nothing if the content is that of the deployed release, and refuses that of a rejected one.

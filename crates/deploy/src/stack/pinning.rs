@@ -160,7 +160,7 @@ impl Pinning<'_> {
             .iter()
             .filter_map(|user| self.tags.deployed.find(&user.name));
         let replaced = Vec::from_iter(services.filter(|service| service.image() != tag));
-        let replaces = survey.scope.requires_images && !replaced.is_empty();
+        let replaces = survey.scope.is_compose && !replaced.is_empty();
         if !adopts && !replaces {
             return false;
         }

@@ -47,7 +47,8 @@ impl Deploy<'_> {
         known.or_else(|| new?.annotation(SELECTED_NODE).map(str::to_owned))
     }
 
-    fn obstacle<'a>(&self, plan: &'a PlanResponse, Item { id, .. }: &Item) -> Option<&'a str> {
+    fn obstacle<'a>(&self, plan: &'a PlanResponse, workload: &Item) -> Option<&'a str> {
+        let id = &workload.id;
         let is_own = |pods: &&PlannedPlacement| {
             pods.owner
                 .as_ref()

@@ -1,20 +1,27 @@
 //! The steps of a stack's deployment in their order, as a release of its application.
 
-use skep_api::ApplicationObject;
+use anyhow::Context as _;
+use futures::FutureExt;
+use skep_api::{ApplicationObject, Kind};
 use skep_client::Context;
 use skep_deploy_compose::{Stack, Upload};
+use skep_deploy_plan::{Action, FileCopy, Live, Plan, Reuse, Stage, Vocabulary, Wanted};
 use skep_deploy_render::refuse_bare_ciphertext_in;
 
 use super::{
     DeployOptions, Survey,
     deploy::Deploy,
-    inventory::{Item, WORKLOADS},
+    ingresses,
+    inventory::{self, Item, WORKLOADS},
     pinning::restore_images,
+    ports,
     requirements::check_requirements,
-    restricted, wait,
+    restricted, scope,
+    wait::{self, Goal},
 };
 use crate::{
     app::{self, Content, Origin, Pruning, Record, entry},
+    execute::{Copier, Executor},
     release::{InstallOptions, Permanent, is_transient},
 };
 
@@ -113,13 +120,11 @@ impl Deploy<'_> {
             survey,
             options,
         } = *self;
-        let objects = std::mem::take(&mut converted.objects).into_iter();
-        let mut wanted: Vec<Item> = objects.map(Item::new).collect::<Result<_, _>>()?;
+        let mut wanted = inventory::items(std::mem::take(&mut converted.objects))?;
         wanted.iter_mut().for_each(|item| survey.restore(item));
         let live = self.live(&wanted).await?;
-        survey.scope.narrow(&mut wanted, &live)?;
+        scope::narrow(&survey.scope, &mut wanted, &live)?;
         check_requirements(ctx, stack, &converted.requirements, &live)?;
-        let staying = self.staying(&wanted, &live).await?;
         let recorded = self.recorded(&wanted, &live).await?;
         let mut content = Content::of_manifests(recorded.iter().map(|item| item.object.clone()).collect());
         content.variables = variables;
@@ -141,37 +146,92 @@ impl Deploy<'_> {
         self.check_duplicates(record.app(), &wanted, &live).await?;
         survey.announce(ctx, (&wanted, &converted.adopted), options)?;
         self.check_placement(&wanted, &live).await?;
-        Box::pin(self.check_authority(origin, &record, &mut content, (&wanted, &recorded, &live))).await?;
-        let entries = Vec::from_iter(recorded.iter().map(|item| entry(&item.id)));
-        let outcome = async {
-            let begin = async || {
-                record.begin(&content, &content.manifests, &[]).await?;
-                // A stack's namespace may be an administrator's.
-                record.claim(&entries[1..]).await?;
-                self.remember_sharing(&record).await
-            };
-            self.apply_all(&wanted, &live, begin).await?;
-            self.fill_claims(&converted, upload).await?;
-            self.start(&wanted, &staying).await?;
-            self.recreate(&staying).await?;
-            self.prune(&wanted, &live).await?;
-            self.collect_content(&wanted, &live).await?;
-            if options.dry_run {
-                return Ok(());
-            }
-            // The stack has deleted what its own rules allow: this only brings the list up to date.
-            let pruning = Pruning {
-                is_off: true,
-                ..Pruning::default()
-            };
-            app::prune(&mut record, (&entries, &[]), pruning, |_| Ok(())).await?;
-            self.wait(&wanted, &converted).await
+        ports::check(self, &wanted, &live).await?;
+        let copy = |files: &Upload| FileCopy {
+            source: files.source.clone(),
+            claim: files.claim.clone(),
         };
-        let outcome: anyhow::Result<()> = outcome.await;
-        if outcome.as_ref().is_err_and(is_transient) || record.number().is_none() {
-            return outcome.and_then(|()| self.report_success());
+        let mut live = Live {
+            dependents: self.dependents(&wanted, &live).await?,
+            objects: live,
+            ..Live::default()
+        };
+        let wanted = Wanted {
+            objects: wanted,
+            copies: converted.uploads.iter().map(copy).collect(),
+            ..Wanted::default()
+        };
+        let draft = self.plan(&wanted, &live)?;
+        Box::pin(self.check_authority(origin, &record, &mut content, (&draft, &recorded))).await?;
+        if options.dry_run {
+            let has_namespace = live.objects.iter().any(|old| old.id.kind == Kind::Namespace);
+            self.try_writes(&draft, &mut live, has_namespace).await?;
+            return self.print_plan(&self.plan(&wanted, &live)?).await;
         }
-        record.end(outcome.as_ref().err()).await?;
+        let entries = Vec::from_iter(recorded.iter().map(|item| entry(&item.id)));
+        if options.reuse != Reuse::RollBack && !record.is_deployed(&content.digest(&[])) {
+            record.back_up_data().await?;
+        }
+        let release = (&mut record, &content, &entries[..]);
+        let outcome = Box::pin(self.execute(release, (&wanted, live, &draft), &converted, upload)).await;
+        let has_ended = !outcome.as_ref().is_err_and(is_transient) && record.number().is_some();
+        if has_ended {
+            record.end(outcome.as_ref().err()).await?;
+        }
+        match outcome {
+            Err(failure) if has_ended && options.roll_back => {
+                return Err(self.recover(&record, failure, has_orphans).await);
+            }
+            outcome => outcome?,
+        }
+        self.await_start(&wanted.objects, &converted).await?;
+        self.report_success()
+    }
+
+    /// Records the release with these entries, and carries out the plan. Apart from the namespace, nothing is written until the server
+    /// has accepted a dry run of the `draft`.
+    async fn execute(
+        &self,
+        (record, content, entries): (&mut Record<'_>, &Content, &[ApplicationObject]),
+        (wanted, mut live, draft): (&Wanted, Live, &Plan),
+        converted: &Stack,
+        upload: impl AsyncFn(&Upload) -> anyhow::Result<()>,
+    ) -> anyhow::Result<()> {
+        let print_line = |line: &str| self.options.report(self.ctx, line);
+        let upload = &upload;
+        let copier = |claim: String| {
+            let files = converted.uploads.iter().find(|files| files.claim == claim);
+            async move { upload(files.context("the plan copies into an unknown volume")?).await }
+                .boxed_local()
+        };
+        let executor = Executor::new(self.ctx, Vocabulary::Compose, &print_line);
+        executor.run(draft.stage(Stage::Namespaces)).await?;
+        self.try_writes(draft, &mut live, true).await?;
+        let plan = self.plan(wanted, &live)?;
+        record.begin(content, &content.manifests, &[]).await?;
+        // A stack's namespace may be an administrator's.
+        record.claim(&entries[1..]).await?;
+        self.prepare(record, &plan, converted).await?;
+        let executor = Executor {
+            pods: &live.dependents,
+            copier: Some(&copier as &Copier<'_>),
+            ..executor
+        };
+        let is_left = |stage| !matches!(stage, Stage::Namespaces | Stage::Health);
+        executor
+            .run(plan.steps.iter().filter(|step| is_left(step.stage)))
+            .await?;
+        // The plan has deleted what it should: this only brings the list up to date.
+        let pruning = Pruning {
+            is_off: true,
+            ..Pruning::default()
+        };
+        app::prune(record, (entries, &[]), pruning, |_| Ok(())).await?;
+        self.wait(&plan, converted).await
+    }
+
+    async fn recover(&self, record: &Record<'_>, failure: anyhow::Error, has_orphans: bool) -> anyhow::Error {
+        let options = self.options;
         let back = InstallOptions {
             timeout: options.wait.unwrap_or_default(),
             quiet: options.quiet,
@@ -183,10 +243,41 @@ impl Deploy<'_> {
             },
             ..InstallOptions::default()
         };
-        match outcome {
-            Err(failure) if options.roll_back => Err(app::recover(&record, failure, &back).await),
-            outcome => outcome.and_then(|()| self.report_success()),
+        app::recover(record, failure, &back).await
+    }
+
+    async fn print_plan(&self, plan: &Plan) -> anyhow::Result<()> {
+        ingresses::warn(self.ctx, self.stack, plan).await?;
+        if self.options.quiet {
+            crate::plan::warn(self.ctx, plan);
+            return Ok(());
         }
+        crate::plan::print(self.ctx, plan)
+    }
+
+    /// Between the record and the first step: the notes on the namespace and the application, and the end of Compose's containers.
+    async fn prepare(&self, record: &Record<'_>, plan: &Plan, converted: &Stack) -> anyhow::Result<()> {
+        let Self {
+            ctx,
+            stack,
+            survey,
+            options,
+        } = *self;
+        self.remember_sharing(record).await?;
+        if options.adopt && !survey.running().is_empty() {
+            survey.adopt(ctx, stack).await?;
+            ports::warn_of_programs(self, plan);
+        }
+        if converted.mounts_directory {
+            survey.note_directory(ctx, stack).await?;
+        }
+        crate::plan::warn(ctx, plan);
+        let notes = plan
+            .notes
+            .iter()
+            .filter(|note| !note.is_warning() && !options.quiet);
+        notes.for_each(|note| ctx.note(note));
+        ingresses::warn(ctx, stack, plan).await
     }
 
     fn is_skipped(&self, record: &Record<'_>, content: &Content) -> anyhow::Result<bool> {
@@ -201,35 +292,23 @@ impl Deploy<'_> {
     /// The objects of the release, in the order of their creation.
     async fn recorded(&self, wanted: &[Item], live: &[Item]) -> anyhow::Result<Vec<Item>> {
         let mut all = wanted.to_vec();
-        all.extend(
-            self.survey
-                .scope
-                .carried(self.ctx, self.stack, wanted, live)
-                .await?,
-        );
+        all.extend(scope::carried(self, wanted, live).await?);
         all.sort_by_key(|item| (item.id.kind.namespaced(), item.is_any(&WORKLOADS)));
         Ok(all)
     }
 
-    async fn wait(&self, wanted: &[Item], converted: &Stack) -> anyhow::Result<()> {
-        let Self {
-            ctx, stack, options, ..
-        } = *self;
+    /// Takes the plan's steps that wait for health.
+    async fn wait(&self, plan: &Plan, converted: &Stack) -> anyhow::Result<()> {
+        let Self { ctx, options, .. } = *self;
         let Some(timeout) = options.wait else {
             return Ok(());
         };
-        wait::until_up(
-            ctx,
-            stack,
-            (wanted, &converted.health_deadlines),
-            timeout,
-            options.quiet,
-        )
-        .await?;
-        if self.survey.site.node.is_some() {
-            let conflicts = super::port_conflicts(ctx, stack).await?;
-            anyhow::ensure!(conflicts.is_empty(), "{}", conflicts.join("\n"));
-        }
+        let steps = plan
+            .stage(Stage::Health)
+            .filter(|step| step.action == Action::Wait);
+        let wanted = Vec::from_iter(steps.filter_map(|step| step.new.clone()));
+        self.wait_until(Goal::Healthy, &wanted, converted, timeout)
+            .await?;
         if options.roll_back {
             let entries = Vec::from_iter(wanted.iter().map(|item| entry(&item.id)));
             crate::rollout::until_steady(ctx, &entries, timeout).await?;
@@ -237,9 +316,36 @@ impl Deploy<'_> {
         Ok(())
     }
 
+    /// After the record has ended: a release that does not wait for health is deployed whatever becomes of its containers.
+    async fn await_start(&self, wanted: &[Item], converted: &Stack) -> anyhow::Result<()> {
+        match self.options.start_timeout.filter(|_| self.options.wait.is_none()) {
+            Some(timeout) => self.wait_until(Goal::Started, wanted, converted, timeout).await,
+            None => Ok(()),
+        }
+    }
+
+    async fn wait_until(
+        &self,
+        goal: Goal,
+        wanted: &[Item],
+        converted: &Stack,
+        timeout: std::time::Duration,
+    ) -> anyhow::Result<()> {
+        let Self {
+            ctx, stack, options, ..
+        } = *self;
+        let limits = (&converted.health_deadlines, timeout);
+        wait::until(goal, ctx, stack, wanted, limits, options.quiet).await?;
+        if self.survey.site.node.is_some() {
+            let conflicts = super::port_conflicts(ctx, stack).await?;
+            anyhow::ensure!(conflicts.is_empty(), "{}", conflicts.join("\n"));
+        }
+        Ok(())
+    }
+
     /// Only after the record has ended: another deployment may have replaced this one.
     fn report_success(&self) -> anyhow::Result<()> {
-        if self.options.dry_run || self.options.wait.is_none() {
+        if self.options.wait.is_none() {
             return Ok(());
         }
         self.options

@@ -1,20 +1,20 @@
 //! Removes the objects of a stack. Volumes stay by default, and so do objects that others have added.
 
-use futures::future::try_join_all;
 use skep_api::{
-    Kind, PersistentVolume, PersistentVolumeClaim, ReclaimPolicy, StorageClass, stack::DOCKER_VOLUME,
-    well_known::IN_EVERY_NAMESPACE,
+    Kind, PersistentVolume, PersistentVolumeClaim, stack::DOCKER_VOLUME, well_known::IN_EVERY_NAMESPACE,
 };
-use skep_client::{Context, ResourceId, discovery, errors, live, reads};
-use skep_volume_backup::inventory::is_home_volume;
+use skep_client::{Context, ResourceId, discovery, errors};
+use skep_deploy_plan::{Action, Live, Note, Options, Plan, Pruning, Record, Stage, Vocabulary, Wanted};
 
 use super::{
+    Scope,
     inventory::{self, CONTENT, Item, NETWORK, STORAGE, WORKLOADS},
     one_off::ONE_OFF,
 };
+use crate::execute::{Executor, deletion};
 
 /// How [`remove`] works.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct RemoveOptions {
     /// Also erases the data of the volumes, except those that skep did not create.
     pub volumes: bool,
@@ -24,6 +24,10 @@ pub struct RemoveOptions {
     pub dry_run: bool,
     /// A stack that does not exist is no error, as for `docker compose down`.
     pub may_be_absent: bool,
+    /// The services that stay, and the volumes that may go.
+    pub scope: Scope,
+    /// True if the volumes are about to be copied for Compose.
+    pub is_handed_back: bool,
 }
 
 /// Removes a stack, and its namespace unless something remains in it.
@@ -31,28 +35,25 @@ pub struct RemoveOptions {
 /// # Errors
 /// If there is no such stack, or the server refuses.
 pub async fn remove(ctx: &Context, stack: &str, options: RemoveOptions) -> anyhow::Result<()> {
-    let kinds = [&[Kind::Namespace][..], &WORKLOADS, &NETWORK, &CONTENT, &STORAGE].concat();
-    let mut own = inventory::of_stack(ctx, &kinds, stack).await?;
-    own.retain(|item| item.id.kind != Kind::Namespace || item.id.name == stack);
-    own.extend(inventory::network_definitions(ctx, stack, &inventory::selector(stack)).await?);
-    let one_offs = format!("{},{ONE_OFF}", inventory::selector(stack));
-    let pods = inventory::list(ctx, &[Kind::Pod], stack, &one_offs).await;
-    // The pods that a user may not list still go with their workloads.
-    own.extend(errors::if_permitted(pods)?.unwrap_or_default());
-    delete(options, ctx, &own, &[&WORKLOADS[..], &[Kind::Pod]].concat()).await?;
-    delete(options, ctx, &own, &[NETWORK, CONTENT].concat()).await?;
-    delete(
-        options,
-        ctx,
-        &own,
-        &[skep_deploy_compose::network_definition_kind()],
-    )
-    .await?;
+    let mut live = read(ctx, stack, options.volumes).await?;
+    let mut plan = plan_of(stack, &live, &options)?;
+    let print_line = |line: &str| ctx.print(&format!("{line}\n"));
+    let executor = Executor {
+        detaches: options.detach,
+        ..Executor::new(ctx, Vocabulary::Compose, &print_line)
+    };
+    let stays = plan.stage(Stage::Cleanup).any(|step| step.action == Action::Keep);
     if !options.dry_run {
-        super::surroundings::remove_networks(ctx, stack, &own).await?;
+        executor
+            .run(plan.steps.iter().filter(|step| step.stage != Stage::Volumes))
+            .await?;
+        let ended = plan
+            .stage(Stage::Predecessors)
+            .filter_map(|step| step.old.clone());
+        super::surroundings::remove_networks(ctx, stack, &Vec::from_iter(ended)).await?;
     }
     let record = crate::app::forget(ctx, stack, options.dry_run).await?;
-    if record.is_none() && own.is_empty() {
+    if record.is_none() && !live.objects.iter().any(|item| item.is_in(stack)) {
         let absent = inventory::no_such_stack(stack);
         if !options.may_be_absent {
             return Err(absent);
@@ -60,45 +61,121 @@ pub async fn remove(ctx: &Context, stack: &str, options: RemoveOptions) -> anyho
         ctx.warn(absent);
         return Ok(());
     }
-    if options.volumes {
-        // A pod that has just started may have got claims for its image's volumes meanwhile.
-        own.retain(|item| item.id.kind != Kind::PersistentVolumeClaim);
-        own.extend(inventory::of_stack(ctx, &[Kind::PersistentVolumeClaim], stack).await?);
-        delete(options, ctx, &own, &[Kind::PersistentVolumeClaim]).await?;
-        own.extend(adopted_volumes(ctx, &own).await?);
-        for kind in [Kind::PersistentVolume, Kind::StorageClass] {
-            delete(options, ctx, &own, &[kind]).await?;
-        }
-        name_forbidden(ctx, stack, &own).await?;
-    }
-    let mut remaining = errors::if_permitted(remaining(ctx, stack).await)?.unwrap_or_else(|| {
-        // A user who cannot see all that the namespace holds leaves it alone.
-        own.retain(|item| item.id.kind == Kind::PersistentVolumeClaim && !options.volumes);
-        own.clone()
-    });
     if options.dry_run {
-        remaining.retain(|item| !(record.as_ref() == Some(&item.id) || options.volumes && item.is_in(stack)));
+        crate::plan::print(ctx, &plan)?;
+    } else {
+        // A pod that has just started may have got claims for its image's volumes meanwhile.
+        live.objects
+            .retain(|item| item.id.kind != Kind::PersistentVolumeClaim);
+        live.objects
+            .extend(inventory::of_stack(ctx, &[Kind::PersistentVolumeClaim], stack).await?);
+        plan = plan_of(stack, &live, &options)?;
+        executor.run(plan.stage(Stage::Volumes)).await?;
+        plan.notes
+            .iter()
+            .try_for_each(|note| print_line(&note.to_string()))?;
     }
-    let (volumes, foreign): (Vec<&Item>, Vec<&Item>) = remaining.iter().partition(|item| item.is_in(stack));
-    for volume in volumes {
-        let verb = if volume.annotation(DOCKER_VOLUME).is_some() {
-            "removes"
-        } else {
-            "erases"
-        };
-        ctx.print(&format!(
-            "{} kept: `skep stack rm --volumes {stack}` {verb} it\n",
-            volume.id
-        ))?;
+    if options.volumes && !stays {
+        name_forbidden(ctx, stack, &live.objects).await?;
     }
-    match foreign.first() {
-        Some(item) => ctx.print(&format!(
+    if stays || plan.stage(Stage::Volumes).any(|step| step.action == Action::Keep) {
+        return Ok(());
+    }
+    remove_namespace(ctx, stack, (&live, record), &options).await
+}
+
+/// The stack's objects and one-off pods; `with_volumes`, also all PersistentVolumes.
+async fn read(ctx: &Context, stack: &str, with_volumes: bool) -> anyhow::Result<Live> {
+    let kinds = [&[Kind::Namespace][..], &WORKLOADS, &NETWORK, &CONTENT, &STORAGE].concat();
+    let mut objects = inventory::of_stack(ctx, &kinds, stack).await?;
+    objects.retain(|item| item.id.kind != Kind::Namespace || item.id.name == stack);
+    objects.extend(inventory::network_definitions(ctx, stack, &inventory::selector(stack)).await?);
+    let one_offs = format!("{},{ONE_OFF}", inventory::selector(stack));
+    let pods = inventory::list(ctx, &[Kind::Pod], stack, &one_offs).await;
+    // The pods that a user may not list still go with their workloads.
+    objects.extend(errors::if_permitted(pods)?.unwrap_or_default());
+    if with_volumes {
+        let volumes = errors::if_permitted(inventory::list(ctx, &[Kind::PersistentVolume], "", "").await)?;
+        objects.extend(
+            volumes
+                .into_iter()
+                .flatten()
+                .filter(|volume| !volume.is_in(stack)),
+        );
+    }
+    Ok(Live {
+        objects,
+        ..Live::default()
+    })
+}
+
+fn plan_of(stack: &str, live: &Live, how: &RemoveOptions) -> anyhow::Result<Plan> {
+    let options = Options {
+        removes: true,
+        scope: how.scope.clone(),
+        pruning: Pruning {
+            delete_claims: how.volumes,
+            ..Pruning::default()
+        },
+        ..Options::default()
+    };
+    let mut plan = skep_deploy_plan::plan(&Wanted::default(), live, Record::Stack(stack), &options)?;
+    let mut notes = Vec::new();
+    let mut keeps_own_data = false;
+    for step in plan.stage(Stage::Volumes) {
+        let Some(old) = &step.old else { continue };
+        let adopted = old
+            .get::<PersistentVolume>()
+            .and_then(|volume| volume.spec.csi.as_ref());
+        if let Some(csi) = adopted.filter(|_| !old.is_in(stack)) {
+            notes.push(format!(
+                "Docker volume {} kept: skep did not create it",
+                csi.volume_handle
+            ));
+        }
+        keeps_own_data |=
+            step.action == Action::Keep && !step.is_minor && old.annotation(DOCKER_VOLUME).is_none();
+    }
+    if keeps_own_data && !how.volumes && !how.is_handed_back {
+        notes.push(format!(
+            "Compose does not see the volumes that skep has created: `skep stack rm --hand-back {stack}` copies them for it"
+        ));
+    }
+    plan.notes.extend(notes.into_iter().map(Note::Text));
+    Ok(plan)
+}
+
+/// Only if the stack has created it, and nothing else is in it. A user who cannot see all that it holds leaves it alone.
+async fn remove_namespace(
+    ctx: &Context,
+    stack: &str,
+    (live, record): (&Live, Option<ResourceId>),
+    options: &RemoveOptions,
+) -> anyhow::Result<()> {
+    let Some(mut remaining) = errors::if_permitted(remaining(ctx, stack).await)? else {
+        return Ok(());
+    };
+    if options.dry_run {
+        remaining.retain(|item| !(record.as_ref() == Some(&item.id) || item.is_in(stack)));
+    }
+    if let Some(item) = remaining.iter().find(|item| !item.is_in(stack)) {
+        return ctx.print(&format!(
             "namespace/{stack} kept: {} is not part of the stack\n",
             item.id
-        )),
-        None if remaining.is_empty() => delete(options, ctx, &own, &[Kind::Namespace]).await,
-        None => Ok(()),
+        ));
     }
+    let own = live.objects.iter().find(|item| item.id.kind == Kind::Namespace);
+    let Some(namespace) = own.filter(|_| remaining.is_empty()) else {
+        return Ok(());
+    };
+    if options.dry_run {
+        return ctx.print(&format!("stack {stack} deleted (dry run)\n"));
+    }
+    deletion::delete(ctx, namespace, false).await?;
+    if !options.detach {
+        deletion::gone(ctx, namespace, &format!("stack {stack}")).await?;
+    }
+    ctx.print(&format!("stack {stack} deleted\n"))
 }
 
 /// Names the stack's classes and volumes that stay because the user may not list them. Their claims have their names.
@@ -127,85 +204,6 @@ async fn name_forbidden(ctx: &Context, stack: &str, own: &[Item]) -> anyhow::Res
         }
     }
     Ok(())
-}
-
-/// The objects that stand for adopted Docker volumes. Deleting them leaves the data.
-async fn adopted_volumes(ctx: &Context, own: &[Item]) -> anyhow::Result<Vec<Item>> {
-    let classes = own
-        .iter()
-        .filter_map(Item::get::<StorageClass>)
-        .filter(|class| class.reclaim_policy == Some(ReclaimPolicy::Retain));
-    let classes: Vec<&str> = classes.map(|class| class.metadata.name.as_str()).collect();
-    if classes.is_empty() {
-        return Ok(Vec::new());
-    }
-    let mut volumes = inventory::list(ctx, &[Kind::PersistentVolume], "", "").await?;
-    volumes.retain(|item| {
-        item.get::<PersistentVolume>()
-            .is_some_and(|volume| classes.contains(&volume.spec.storage_class_name.as_str()))
-    });
-    for volume in volumes.iter().filter_map(Item::get::<PersistentVolume>) {
-        let name = volume
-            .spec
-            .csi
-            .as_ref()
-            .map_or("", |csi| csi.volume_handle.as_str());
-        ctx.print(&format!("Docker volume {name} kept: skep did not create it\n"))?;
-    }
-    Ok(volumes)
-}
-
-async fn delete(options: RemoveOptions, ctx: &Context, own: &[Item], kinds: &[Kind]) -> anyhow::Result<()> {
-    let items: Vec<&Item> = own.iter().filter(|item| item.is_any(kinds)).collect();
-    if options.dry_run {
-        for item in items {
-            let data = if erases_data(ctx, item, own).await? {
-                " with its data"
-            } else {
-                ""
-            };
-            ctx.print(&format!("{} deleted{data} (dry run)\n", item.id))?;
-        }
-        return Ok(());
-    }
-    try_join_all(items.iter().map(|item| item.delete(ctx))).await?;
-    for item in items {
-        if !options.detach {
-            item.gone(ctx).await?;
-        }
-        ctx.print(&format!("{} deleted\n", item.id))?;
-    }
-    Ok(())
-}
-
-/// True for a claim, unless its volume retains the data. Without a readable volume, the stack's own class decides.
-async fn erases_data(ctx: &Context, item: &Item, own: &[Item]) -> anyhow::Result<bool> {
-    let Some(PersistentVolumeClaim { spec, .. }) = item.get().filter(|_| !is_home(item, own)) else {
-        return Ok(false);
-    };
-    let id = ResourceId::new(Kind::PersistentVolume, "", &spec.volume_name);
-    if !id.name.is_empty()
-        && let Some(volume) = errors::if_permitted(reads::find(ctx, &id).await)?.flatten()
-    {
-        let volume = live::typed::<PersistentVolume>(volume)?;
-        return Ok(volume.spec.persistent_volume_reclaim_policy != ReclaimPolicy::Retain);
-    }
-    let class = own
-        .iter()
-        .filter_map(Item::get::<StorageClass>)
-        .find(|class| class.metadata.name == spec.class());
-    Ok(class.is_none_or(|class| class.reclaim_policy != Some(ReclaimPolicy::Retain)))
-}
-
-/// True for the empty claim that only keeps a workload on the node of its paths.
-fn is_home(claim: &Item, own: &[Item]) -> bool {
-    own.iter().filter_map(Item::template).any(|template| {
-        template.spec.volumes.iter().any(|volume| {
-            let source = volume.persistent_volume_claim.as_ref();
-            source.is_some_and(|source| source.claim_name == claim.id.name)
-                && is_home_volume(&template.metadata, &template.spec, &volume.name)
-        })
-    })
 }
 
 /// The objects that deleting the namespace would take along, without those that controllers derive from others.

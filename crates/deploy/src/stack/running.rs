@@ -12,6 +12,7 @@ use skep_client::{
     Context, errors, live,
     writes::{self, write_options},
 };
+use skep_deploy_plan::stack::words::name_of;
 use skep_proto::Validation;
 
 use super::{
@@ -19,6 +20,7 @@ use super::{
     run_state::{STOPPED, has_ended, is_finished, is_stopped, replicas},
     status::Service,
 };
+use crate::execute::deletion::{delete, gone};
 
 /// True if the service is stopped, or one of its pods has ended.
 pub(super) fn is_idle(service: &Service) -> bool {
@@ -26,7 +28,7 @@ pub(super) fn is_idle(service: &Service) -> bool {
 }
 
 /// Has the pods of a workload end; does not wait for them.
-pub(super) async fn stop(ctx: &Context, workload: &Item) -> anyhow::Result<()> {
+pub(crate) async fn stop(ctx: &Context, workload: &Item) -> anyhow::Result<()> {
     if is_stopped(workload) || is_finished(workload) || replicas(workload) == Some(0) {
         return Ok(());
     }
@@ -60,6 +62,20 @@ async fn mark(ctx: &Context, workload: &Item, stopped: Option<String>, spec: Val
     live::merge(ctx, &workload.id, "", patch).await.map(drop)
 }
 
+/// Starts a workload that is stopped or whose `pods` have ended, with these replicas or else the former ones.
+pub(crate) async fn start(
+    ctx: &Context,
+    workload: &Item,
+    pods: &[&Item],
+    replicas: Option<u64>,
+) -> anyhow::Result<()> {
+    replace_ended(ctx, &workload.id.namespace, &[workload], pods).await?;
+    if is_stopped(workload) {
+        resume(ctx, workload, replicas).await?;
+    }
+    Ok(())
+}
+
 /// Has the pods that have ended replaced by pods that run.
 pub(super) async fn replace_ended_pods(
     ctx: &Context,
@@ -69,16 +85,33 @@ pub(super) async fn replace_ended_pods(
     if services.is_empty() {
         return Ok(());
     }
-    let pods = services.iter().flat_map(|service| &service.pods);
-    let remove = async |pod: &Item| {
-        pod.delete(ctx).await?;
-        pod.gone(ctx).await
-    };
-    try_join_all(pods.filter(|pod| has_ended(pod)).map(remove)).await?;
+    let workloads = Vec::from_iter(services.iter().map(|service| &service.workload));
+    let pods = Vec::from_iter(services.iter().flat_map(|service| &service.pods));
+    replace_ended(ctx, stack, &workloads, &pods).await
+}
+
+async fn remove(ctx: &Context, old: &Item) -> anyhow::Result<()> {
+    delete(ctx, old, old.template().is_some()).await?;
+    gone(ctx, old, &name_of(old)).await
+}
+
+async fn replace_ended(
+    ctx: &Context,
+    stack: &str,
+    workloads: &[&Item],
+    pods: &[&Item],
+) -> anyhow::Result<()> {
+    try_join_all(
+        pods.iter()
+            .filter(|pod| has_ended(pod))
+            .map(|pod| remove(ctx, pod)),
+    )
+    .await?;
     // Only now: an ended pod would bring the annotation back.
     let is_named = |set: &Item| {
-        let mut workloads = services.iter().map(|service| service.workload.id.name.as_str());
-        workloads.any(|name| set.label(SERVICE) == Some(name))
+        workloads
+            .iter()
+            .any(|workload| set.label(SERVICE) == Some(&workload.id.name))
     };
     let sets = inventory::of_stack(ctx, &[Kind::ReplicaSet, Kind::StatefulSet], stack).await?;
     for set in sets
@@ -114,7 +147,7 @@ pub(super) async fn replace_ended_pods(
 }
 
 /// Has the pods of a workload replaced, as by an update.
-pub(super) async fn replace_pods(ctx: &Context, workload: &Item) -> anyhow::Result<()> {
+pub(crate) async fn replace_pods(ctx: &Context, workload: &Item) -> anyhow::Result<()> {
     if workload.id.kind == Kind::Job {
         return run_again(ctx, workload).await;
     }
@@ -138,8 +171,7 @@ pub(super) async fn run_again(ctx: &Context, job: &Item) -> anyhow::Result<()> {
         "metadata": {"name": job.id.name, "namespace": job.id.namespace, "labels": labels, "annotations": {STOPPED: null}},
         "spec": {"selector": null, "suspend": null, "template": {"metadata": {"labels": labels}}},
     });
-    job.delete(ctx).await?;
-    job.gone(ctx).await?;
+    remove(ctx, job).await?;
     let options = write_options(Validation::Strict, false);
     writes::create(ctx, merge_patch(&copy, &fresh), options)
         .await

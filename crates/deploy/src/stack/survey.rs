@@ -15,7 +15,7 @@ use super::{
     Scope, docker,
     former::{self, Former},
     inventory::{self, Item, WORKLOADS},
-    left_volumes,
+    left_volumes::{self, LeftVolume},
     local_images::warn_of_local_images,
     local_node::{is_this_machine, settled_nodes, visible_nodes},
     restricted, surroundings,
@@ -34,6 +34,8 @@ pub struct Survey {
     pub(super) earlier: Vec<Item>,
     /// The volumes of Compose on this machine, in whose place the stack has data of its own.
     pub(super) superseded: Vec<String>,
+    /// The volumes of Compose on other nodes, for which the stack has no data yet.
+    pub(super) left: Vec<LeftVolume>,
     /// True if the stack has pods.
     pub(super) is_deployed: bool,
 }
@@ -51,7 +53,7 @@ impl Survey {
     ) -> anyhow::Result<Self> {
         let nodes = settled_nodes(ctx, copy_to.is_none() && uses_machine(project)).await?;
         let survey = Self::take(ctx, stack, project, copy_to, &nodes, is_this_machine).await?;
-        survey.warn_of_remote_directory(ctx);
+        survey.warn_of_remote_data(ctx);
         Ok(survey)
     }
 
@@ -61,7 +63,7 @@ impl Survey {
     /// If the server fails.
     pub async fn of_cluster(ctx: &Context, stack: &str, project: &Project) -> anyhow::Result<Self> {
         let survey = Self::of_stored(ctx, stack, project).await?;
-        survey.warn_of_remote_directory(ctx);
+        survey.warn_of_remote_data(ctx);
         Ok(survey)
     }
 
@@ -73,7 +75,8 @@ impl Survey {
         Ok(survey)
     }
 
-    fn warn_of_remote_directory(&self, ctx: &Context) {
+    fn warn_of_remote_data(&self, ctx: &Context) {
+        left_volumes::warn(ctx, &self.left);
         if let Directory::On { node, path } = &self.site.directory
             && self.site.node.as_ref() != Some(node)
         {
@@ -107,13 +110,22 @@ impl Survey {
             .find(|node| is_here(node))
             .map(|node| node.metadata.name.clone());
         let namespace = namespace?.unwrap_or_default();
-        let recorded = Header::of(&namespace).annotation(DIRECTORY);
+        let claims = known_claims(stack, &claims?, volumes.as_deref().unwrap_or_default());
+        // On another node, it counts only while a service or a volume may still be where it is.
+        let recorded = Header::of(&namespace).annotation(DIRECTORY).filter(|recorded| {
+            let there = recorded.split_once(':').map(|(node, _)| node);
+            let may_be_there = |claim: &ExistingClaim| claim.node.is_none() || claim.node.as_deref() == there;
+            node.is_none()
+                || node.as_deref() == there
+                || !workloads.is_empty()
+                || claims.values().any(may_be_there)
+        });
         let mut site = Site {
             directory: directory(ctx, node.as_deref(), project, recorded),
             node,
             is_restricted: volumes.is_none(),
             opens_localhost: access?,
-            claims: known_claims(stack, &claims?, &volumes.unwrap_or_default()),
+            claims,
             services: known_services(&pods),
             ..Site::default()
         };
@@ -128,12 +140,13 @@ impl Survey {
                 "--copy-files copies only small read-only files: the stack mounts the project's directory {path} on node {node}"
             ));
         }
-        site.copy_to = copy_to.map(|name| target(name, &site, nodes)).transpose()?;
+        site.copy_to = copy_to.map(|name| copy_target(name, &site, nodes)).transpose()?;
         let mut survey = Self {
             site,
             scope: Scope::default(),
             former: Vec::new(),
             superseded: Vec::new(),
+            left: Vec::new(),
             earlier: workloads.into_iter().filter(is_earlier).collect(),
             is_deployed: !pods.is_empty(),
         };
@@ -142,7 +155,7 @@ impl Survey {
             survey.superseded = left_volumes::superseded(project, &survey.site);
         }
         if !survey.is_deployed {
-            left_volumes::warn_of_other_nodes(ctx, project, &survey.site, nodes).await;
+            survey.left = left_volumes::on_other_nodes(ctx, project, &survey.site, nodes).await;
         }
         Ok(survey)
     }
@@ -316,7 +329,7 @@ fn known_services(pods: &[Pod]) -> BTreeMap<String, ExistingService> {
 }
 
 /// The node for a copy: the named one, one that has data of the stack, or any that takes pods.
-fn target(name: &str, site: &Site, nodes: &[Node]) -> anyhow::Result<String> {
+pub(super) fn copy_target(name: &str, site: &Site, nodes: &[Node]) -> anyhow::Result<String> {
     if !name.is_empty() {
         let is_known = nodes.is_empty()
             || nodes

@@ -162,6 +162,10 @@ pub async fn update_images(ctx: &Context, stack: &str, options: DeployOptions) -
     .await?;
     let mut origin = Origin::stack(stack);
     origin.source += ", images updated";
+    let options = DeployOptions {
+        reuse: skep_deploy_plan::Reuse::Repeat,
+        ..options
+    };
     redeploy(ctx, stack, (origin, content), options).await
 }
 

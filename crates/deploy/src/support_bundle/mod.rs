@@ -280,7 +280,7 @@ fn log_name(request: &LogsRequest) -> String {
 }
 
 /// Whole lines only: half of a secret would not be recognized.
-async fn log(ctx: &Context, request: LogsRequest) -> anyhow::Result<String> {
+pub(crate) async fn log(ctx: &Context, request: LogsRequest) -> anyhow::Result<String> {
     let mut chunks = ctx.client().await?.logs(request).await?.into_inner();
     let mut bytes = Vec::new();
     while let Some(chunk) = chunks.message().await? {

@@ -77,7 +77,7 @@ async fn read(ctx: &Context, id: &ResourceId, form: ArchiveForm) -> anyhow::Resu
 }
 
 /// The node's next file.
-fn file(source: &mut PodStream) -> impl Stream<Item = anyhow::Result<Vec<u8>>> {
+pub(crate) fn file(source: &mut PodStream) -> impl Stream<Item = anyhow::Result<Vec<u8>>> {
     stream::try_unfold(source, |source| async {
         match next(&mut source.answers).await? {
             Output::Stdout(chunk) => Ok(Some((chunk, source))),

@@ -4,6 +4,7 @@ mod abandon;
 mod copy;
 mod fill;
 pub mod lost;
+pub(crate) mod paths;
 mod relocate;
 pub mod restore;
 mod sole;
@@ -27,6 +28,7 @@ pub use self::{
     relocate::{relocate, undo_move},
     sole::warn_of_sole_copies,
 };
+pub(crate) use self::{copy::file, relocate::move_data};
 
 /// The volume that a claim names.
 pub fn volume_id(claim: &PersistentVolumeClaim) -> ResourceId {
@@ -69,7 +71,7 @@ pub async fn open(
     PodStream::open(ctx, Input::Volume(start(claim, operation, ArchiveForm::Whole))).await
 }
 
-fn start(claim: &ResourceId, operation: VolumeOperation, form: ArchiveForm) -> VolumeStart {
+pub(crate) fn start(claim: &ResourceId, operation: VolumeOperation, form: ArchiveForm) -> VolumeStart {
     VolumeStart {
         namespace: claim.namespace.clone(),
         claim: claim.name.clone(),

@@ -5,6 +5,7 @@ use serde_json::Value;
 use skep_api::{
     ClaimPhase, Deployment, Node, PersistentVolume, PersistentVolumeClaim, Pod, PodPhase, STORAGE,
     StorageClass, StorageDriver, VolumeReplication,
+    stack::is_home_volume,
     well_known::{ABANDONED_VOLUME, FROM_BACKUP, MOVING_FROM, SELECTED_NODE},
 };
 use skep_client::{
@@ -12,7 +13,6 @@ use skep_client::{
     errors::{self, if_permitted},
     format, live,
 };
-use skep_volume_backup::inventory::is_home_volume;
 
 use super::{
     Target,
@@ -27,6 +27,22 @@ use super::{
 /// # Errors
 /// If the target cannot take the data, or the copy fails; the old volume is whole in either case.
 pub async fn relocate(ctx: &Context, id: &ResourceId, target: &Target) -> anyhow::Result<()> {
+    let claim = live::get_as::<PersistentVolumeClaim>(ctx, id).await?;
+    if !claim.is_moving() && is_there(target, &claim, ctx).await? && claim.status.phase == ClaimPhase::Bound {
+        return ctx.print(&format!("claim {} is there already\n", id.name));
+    }
+    if !claim.is_moving() {
+        refuse_home(ctx, &claim).await?;
+    }
+    move_data(ctx, id, target).await?;
+    ctx.print(&format!(
+        "claim {} moved; `skep volume ls -n {}` shows the old volume, which is kept\n",
+        id.name, id.namespace
+    ))
+}
+
+/// As [`relocate`], also for a stack's home, and without a word.
+pub(crate) async fn move_data(ctx: &Context, id: &ResourceId, target: &Target) -> anyhow::Result<()> {
     let claim = live::get_as::<PersistentVolumeClaim>(ctx, id).await?;
     let old = claim.abandoned().filter(|_| claim.is_moving());
     let old = old.unwrap_or(&claim.spec.volume_name).to_owned();
@@ -45,9 +61,6 @@ pub async fn relocate(ctx: &Context, id: &ResourceId, target: &Target) -> anyhow
             );
             ctx.note("Going on with the move that was begun earlier; --undo gives it up");
             replaceable_pods(ctx, &claim).await?
-        }
-        (false, ClaimPhase::Bound) if is_there(target, &claim, ctx).await? => {
-            return ctx.print(&format!("claim {} is there already\n", id.name));
         }
         (false, ClaimPhase::Bound) => {
             let pods = unbind(ctx, moved(target, id, claim, ctx).await?).await?;
@@ -117,7 +130,6 @@ async fn moved(
         id.name
     );
     ensure!(volume.is_none_or(|volume| volume.external().is_none()), of_driver);
-    refuse_home(ctx, &claim).await?;
     let old = format!("{}/{}", claim.spec.class(), claim.spec.size());
     claim.metadata.annotations.remove(SELECTED_NODE);
     target.await_data(ctx, &mut claim).await?;
@@ -156,7 +168,7 @@ async fn refuse_home(ctx: &Context, claim: &PersistentVolumeClaim) -> anyhow::Re
         let paths = Vec::from_iter(spec.data_paths().map(|own| own.path)).join(", ");
         ensure!(
             !is_home,
-            "claim {} is empty, and only keeps its service on the node with {paths}, which a move would leave behind: run `skep stack rm {namespace}`, copy the paths to the other node, delete this claim, and deploy there",
+            "claim {} is empty, and only keeps its service on the node with {paths}, which a move would leave behind: `skep stack move {namespace} --node NAME` takes both",
             claim.metadata.name
         );
     }
@@ -190,11 +202,7 @@ async fn finish(ctx: &Context, id: &ResourceId, old_volume: &str) -> anyhow::Res
         "the move of claim {} was undone meanwhile",
         id.name
     );
-    fill::finish(ctx, id).await?;
-    ctx.print(&format!(
-        "claim {} moved; `skep volume ls -n {}` shows the old volume, which is kept\n",
-        id.name, id.namespace
-    ))
+    fill::finish(ctx, id).await
 }
 
 /// Binds the claim to its old volume again, which still names it.

@@ -1,6 +1,8 @@
 //! Names the data that a node takes with it when it is switched off or removed.
 
-use skep_api::{Kind, Object};
+use std::collections::BTreeSet;
+
+use skep_api::{Kind, Object, stack::STACK};
 use skep_client::{Context, errors, reads::Listing};
 use skep_volume_backup::inventory::Inventory;
 
@@ -36,6 +38,18 @@ pub async fn warn_of_sole_copies(ctx: &Context, node: &str, consequence: &str) {
         ctx.warn(format_args!(
             "node {node} has the only current copy of {}: {consequence}",
             names.join(", ")
+        ));
+    }
+    let claims = objects
+        .iter()
+        .filter(|object| object.kind() == Kind::PersistentVolumeClaim);
+    let stacks = BTreeSet::from_iter(claims.filter_map(|claim| claim.meta().labels.get(STACK)));
+    for stack in stacks
+        .into_iter()
+        .filter(|stack| sources.iter().any(|source| source.namespace() == *stack))
+    {
+        ctx.note(format_args!(
+            "`skep stack move {stack} --node NAME` takes the stack {stack} elsewhere, with its data"
         ));
     }
 }

@@ -25,6 +25,7 @@ static FILES: &[(&str, &str)] = embedded![
     "operations/dialog.js",
     "operations/machines.js",
     "operations/output.js",
+    "operations/plan.js",
     "operations/style.css",
     "screen.js",
     "shell.css",

@@ -13,10 +13,6 @@ const COMMANDS: &[(&str, &str)] = &[
         "`skep user add` issues certificates, and `kubectl certificate` works with skep's config",
     ),
     (
-        "history",
-        "`skep app history NAME` lists the releases of a stack or an application, and `skep rollout history` those of a workload",
-    ),
-    (
         "kustomize",
         "`skep apply -k DIRECTORY` applies a kustomization; with `--dry-run=client -o yaml` it prints the result",
     ),
@@ -24,30 +20,21 @@ const COMMANDS: &[(&str, &str)] = &[
         "proxy",
         "`kubectl proxy` works with skep's config, and `skep dashboard` opens the dashboard",
     ),
-    (
-        "rollback",
-        "`skep app rollback NAME` takes a stack or an application back, and `skep rollout undo` a workload",
-    ),
-    (
-        "stack history",
-        "`skep app history NAME` lists the releases of a stack",
-    ),
-    (
-        "stack rollback",
-        "`skep app rollback NAME` takes a stack back to its former release",
-    ),
 ];
 
 /// The verbs of `skep stack` that have a counterpart outside of stacks.
 const COUNTERPARTS: &[(&str, &str)] = &[
     ("deploy", "skep apply"),
+    ("history", "skep app history"),
     ("images", "skep image ls"),
     ("list", "skep get"),
     ("ls", "skep get"),
     ("ps", "skep get pods"),
     ("remove", "skep delete"),
     ("restart", "skep rollout restart"),
+    ("restore", "skep backup restore"),
     ("rm", "skep delete"),
+    ("rollback", "skep app rollback"),
     ("services", "skep get services"),
 ];
 

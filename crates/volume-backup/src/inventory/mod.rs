@@ -12,7 +12,7 @@ use skep_api::{
     Kind, Object, ObjectKey, ObjectMeta, PersistentVolume, PersistentVolumeClaim, Pod,
     PodSecurityConfiguration, PodSecurityConfigurationSpec, PodSpec, Resource, SecurityLevel,
     host_paths::is_within,
-    stack::{DIRECTORY, HOME_VOLUME, STAYS_WITH},
+    stack::{DIRECTORY, STAYS_WITH, is_home_volume},
 };
 
 pub use self::coverage::{Coverage, is_of_docker_driver};
@@ -303,16 +303,6 @@ fn admits_paths(configuration: Option<&PodSecurityConfigurationSpec>, namespace:
         Some(level) => level == "privileged",
         None => configuration.is_none_or(|spec| spec.enforce == SecurityLevel::Privileged),
     }
-}
-
-/// True if the volume of this name in a pod or template is a stack's home: an empty claim that only keeps it on the node of its paths.
-pub fn is_home_volume(meta: &ObjectMeta, spec: &PodSpec, volume: &str) -> bool {
-    let mut mounts = spec
-        .all_containers()
-        .flat_map(|container| &container.volume_mounts);
-    volume == HOME_VOLUME
-        && meta.annotations.contains_key(STAYS_WITH)
-        && mounts.all(|mount| mount.name != HOME_VOLUME)
 }
 
 /// The node of a volume that people manage, if its affinity names exactly one.

@@ -97,6 +97,61 @@ fn helm_4_installs_upgrades_and_rolls_back() {
 }
 
 #[test]
+fn a_rollback_runs_the_hooks_that_helm_runs() {
+    let hooks = "{{- range list \"install\" \"upgrade\" \"rollback\" }}{{ range $when := list (print \"pre-\" .) (print \"post-\" .) }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: {{ $when }}-{{ $.Chart.Version }}, labels: {is: hook}, annotations: {helm.sh/hook: {{ $when }}}}
+{{- end }}{{ end }}
+---
+{apiVersion: v1, kind: ConfigMap, metadata: {name: prices}, data: {version: '{{ .Chart.Version }}'}}
+";
+    for helm in ["helm-3", "helm-4"] {
+        let cluster = ControlPlane::on_loopback(1);
+        let workstation = Workstation::with_config(&cluster.config());
+        workstation.ok(&format!(
+            "ln -sf ../repository/target/clients/bin/{helm} bin/helm; skep create namespace theirs; skep create namespace ours"
+        ));
+        workstation.write("chart/templates/all.yaml", hooks);
+        // The hooks that each command has run, and the version after it.
+        let compare = |theirs: &str, ours: &str| {
+            let effects = |namespace: &str, command: &str| {
+                workstation.ok(&format!(
+                    "{command} -n {namespace} >log || {{ cat log; false; }}; skep delete -n {namespace} configmaps -l is=hook -o name
+                    skep get -n {namespace} configmap/prices -o jsonpath={{.data.version}}"
+                ))
+            };
+            let expected = effects("theirs", &format!("skep chart {theirs}"));
+            assert_eq!(
+                effects("ours", &format!("skep {ours}")),
+                expected,
+                "{helm} {theirs}"
+            );
+            expected
+        };
+        for version in [1, 2] {
+            let chart = format!("{{apiVersion: v2, name: shop, version: {version}.0.0}}");
+            workstation.write("chart/Chart.yaml", chart);
+            workstation.ok(&format!(
+                "skep bundle create --chart chart --no-programs -o shop-{version}.bundle"
+            ));
+            compare(
+                "upgrade --install shop chart",
+                &format!("bundle install shop-{version}.bundle"),
+            );
+        }
+        let run = compare("rollback shop 1", "app rollback shop");
+        assert!(
+            run.contains("pre-rollback-1.0.0") && !run.contains("upgrade"),
+            "{run}"
+        );
+        compare("rollback shop 2", "app rollback shop 2");
+        compare("rollback shop 1", "app rollback shop 1");
+    }
+}
+
+#[test]
 fn a_chart_adopts_its_namespaces_that_were_needed_before_it() {
     for helm in ["helm-3", "helm-4"] {
         let cluster = ControlPlane::on_loopback(1);

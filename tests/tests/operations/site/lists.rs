@@ -50,7 +50,7 @@ skep patch pv $(skep get pvc kept -n shop -o 'jsonpath={.spec.volumeName}') -p '
     };
     assert_eq!(
         site.ok(1, "skep stack rm shop --volumes --dry-run | grep 'with its data'"),
-        "persistentvolumeclaim/erased deleted with its data (dry run)\n"
+        "volume erased deleted with its data (dry run)\n"
     );
     await_rows("a.row b.row c.row");
     site.ok(1, "skep stack rm shop --volumes");

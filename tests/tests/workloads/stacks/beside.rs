@@ -212,7 +212,7 @@ fn a_project_behaves_as_under_compose_and_moves_both_ways_with_its_data() {
     assert!(cluster.object("namespace/theirs").is_null());
     assert_contains(
         &adopted.ok("deploy --adopt --detach=false").stderr,
-        "Docker volume theirs_data becomes claim data",
+        "Docker volume theirs_data becomes volume data",
     );
     assert!(theirs.try_shell("db", "true").is_none());
     let append = "echo later | tee -a /state/rows >>/data/rows; cat /state/rows /data/rows";

@@ -99,6 +99,6 @@ fn six_kinds_of_stacks_are_up_and_answer() {
     }
 
     // A changed config replaces the backend behind an nginx that keeps running.
-    assert!(deploy(cluster, "proxy", &WAIT, "Hello").contains("deployment.apps/proxy unchanged"));
+    assert!(deploy(cluster, "proxy", &WAIT, "Hello").contains("service proxy unchanged"));
     answers(cluster, "proxy", "proxy", "/", "Hello");
 }

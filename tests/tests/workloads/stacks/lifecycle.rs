@@ -84,7 +84,7 @@ fn pruning_removes_a_dropped_service_and_keeps_the_other_published() {
     assert!(
         up(cluster, "shop", &[], &db)
             .stderr
-            .contains("--prune removes it")
+            .contains("--remove-orphans removes it")
     );
     up(cluster, "shop", &["--prune"], &db);
     assert_eq!(get(cluster, "http://127.0.0.1:8000/version"), "v1");
@@ -95,18 +95,14 @@ fn pruning_removes_a_dropped_service_and_keeps_the_other_published() {
 fn data_outlasts_the_stack_until_its_volumes_are_removed() {
     let cluster = &Cluster::start();
     up_with_db(cluster, DB);
-    assert!(
-        cluster
-            .ok(&["stack", "rm", "shop"])
-            .contains("persistentvolumeclaim/data kept")
-    );
+    assert!(cluster.ok(&["stack", "rm", "shop"]).contains("volume data kept"));
     assert!(cluster.running_containers().is_empty());
     // Healthy only if the file is still there.
     up(cluster, "shop", &[], DB);
     assert!(
         cluster
             .ok(&["stack", "rm", "--volumes", "shop"])
-            .contains("namespace/shop deleted")
+            .contains("stack shop deleted")
     );
     assert_eq!(cluster.ok(&["stack", "ls", "-q"]), "");
     assert_refused(
@@ -154,7 +150,7 @@ services:
     assert!(
         up(cluster, "shop", &[], &file.replace("CODE", "0"))
             .stdout
-            .contains("job.batch/task replaced")
+            .contains("service task replaced")
     );
 }
 

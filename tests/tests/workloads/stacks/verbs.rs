@@ -77,7 +77,7 @@ fn a_project_is_built_planned_and_operated_by_the_names_of_its_services() {
     stops_and_starts(&project);
 
     let kept = project.edit("run -d --no-deps shop my_db");
-    let deleted = format!("pod/{} deleted", kept.trim());
+    let deleted = format!("container {} deleted", kept.trim());
     assert_contains(&project.edit("rm --dry-run shop"), &deleted);
     assert_contains(&project.edit("rm shop"), &deleted);
     assert!(project.0.object("namespace/shop").is_object());
@@ -93,7 +93,7 @@ fn builds_and_plans(project: &Project) {
     project.write("app/Recipe", RECIPE);
     assert_contains(
         &project.stack("deploy --dry-run"),
-        "deployment.apps/web created (dry run)",
+        "service web created (dry run)",
     );
     assert!(cluster.object("namespace/shop").is_null());
     assert_refused(
@@ -107,8 +107,8 @@ fn builds_and_plans(project: &Project) {
     assert!(again.lines().all(|line| line.ends_with(" unchanged")), "{again}");
 
     project.write("compose.yaml", &FILE.replace("VERSION: one", "VERSION: two"));
-    assert_contains(&project.stack("deploy"), "deployment.apps/web unchanged");
-    assert_contains(&project.stack("deploy --build"), "deployment.apps/web configured");
+    assert_contains(&project.stack("deploy"), "service web unchanged");
+    assert_contains(&project.stack("deploy --build"), "service web configured");
     project.stack("start shop web");
     assert_eq!(project.stack("exec shop web sh -c $ echo $VERSION"), "two\n");
 
@@ -132,7 +132,7 @@ fn builds_and_plans(project: &Project) {
         "web configured, restarts",
         "shipper deleted",
     ] {
-        assert_contains(&plan, &format!(".apps/{line} (dry run)"));
+        assert_contains(&plan, &format!("service {line} (dry run)"));
     }
     assert_eq!(project.column("name"), json!(["my-db", "shipper", "task", "web"]));
     project.write("compose.yaml", &file);
@@ -182,7 +182,7 @@ fn stops_and_starts(project: &Project) {
     assert_eq!(project.column("replicas"), json!(["1/1", "0/0", "0/1", "2/2"]));
     let pods = project.pods("my-db");
     project.edit("stop shop web");
-    assert_contains(&project.edit("deploy"), "daemonset.apps/shipper started");
+    assert_contains(&project.edit("deploy"), "service shipper started");
     let task = eventually("the job runs again", SOON, || {
         Some(project.pods("task")).filter(|pods| !pods.is_empty())
     });

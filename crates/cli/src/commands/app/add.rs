@@ -225,7 +225,7 @@ async fn binding_with_other_role(
 }
 
 /// True if it was missing.
-async fn create_namespace(ctx: &Context) -> anyhow::Result<bool> {
+pub(crate) async fn create_namespace(ctx: &Context) -> anyhow::Result<bool> {
     let id = ResourceId::new(Kind::Namespace, "", ctx.namespace());
     let is_missing = matches!(errors::if_permitted(reads::find(ctx, &id).await)?, Some(None));
     if is_missing {

@@ -4,13 +4,13 @@ use anyhow::ensure;
 use clap::{ArgAction, Args};
 use skep_client::Context;
 use skep_deploy::{
-    app::{self, Pruning},
+    app::{self, Pruning, SavedData},
     authority::Consent,
     release::InstallOptions,
 };
 
 use super::locate::{check_is_not_elsewhere, own_namespace};
-use crate::args::{consent::ConsentArgs, wait::WaitArgs, write::DryRunArgs};
+use crate::args::{consent::ConsentArgs, plan::PlanOutput, wait::WaitArgs, write::DryRunArgs};
 
 /// The flags for pruning the objects that a release drops; to be flattened into a command's arguments.
 #[derive(Args, Debug)]
@@ -46,12 +46,21 @@ pub(crate) struct ProgressArgs {
 }
 
 #[derive(Args, Debug)]
-#[command(mut_arg("dry_run", |arg| arg.help("Only show what would change")))]
 pub(super) struct SyncArgs {
     /// The application
     name: String,
     #[command(flatten)]
+    how: ApplyArgs,
+}
+
+/// How a stored release is applied.
+#[derive(Args, Debug)]
+#[command(mut_arg("dry_run", |arg| arg.help("Only show what would change")))]
+struct ApplyArgs {
+    #[command(flatten)]
     dry_run: DryRunArgs,
+    #[command(flatten)]
+    output: PlanOutput,
     #[command(flatten)]
     wait: ProgressArgs,
     #[command(flatten)]
@@ -62,10 +71,22 @@ pub(super) struct SyncArgs {
 
 #[derive(Args, Debug)]
 pub(super) struct RollbackArgs {
-    #[command(flatten)]
-    common: SyncArgs,
+    /// The application
+    name: String,
     /// The number of the release [default: the last one that was deployed before the present one]
     release: Option<i32>,
+    #[command(flatten)]
+    how: RollbackOptions,
+}
+
+/// The flags of `skep app rollback` and `skep stack rollback`.
+#[derive(Args, Debug)]
+pub(crate) struct RollbackOptions {
+    #[command(flatten)]
+    common: ApplyArgs,
+    /// Also revert the data to the backup that was made at that release's end; the present data is kept beside it
+    #[arg(long)]
+    with_data: bool,
 }
 
 #[derive(Args, Debug)]
@@ -77,12 +98,14 @@ pub(super) struct RemoveArgs {
     #[command(flatten)]
     dry_run: DryRunArgs,
     #[command(flatten)]
+    output: PlanOutput,
+    #[command(flatten)]
     data: DataArgs,
     #[command(flatten)]
     consent: ConsentArgs,
 }
 
-impl SyncArgs {
+impl ApplyArgs {
     fn options(&self) -> InstallOptions {
         InstallOptions {
             consent: self.consent.consent(),
@@ -120,55 +143,78 @@ impl ProgressArgs {
             is_pull: false,
             skips_unchanged: false,
             roll_back: false,
+            restores_data: false,
             quiet: self.quiet,
             consent: Consent::Refused,
         }
     }
 }
 
-pub(super) async fn sync(args: &SyncArgs, ctx: &Context) -> anyhow::Result<()> {
-    let own = own_namespace(ctx, &args.name).await?;
+pub(super) async fn sync(SyncArgs { name, how: args }: &SyncArgs, ctx: &Context) -> anyhow::Result<()> {
+    let own = own_namespace(ctx, name).await?;
     let ctx = own.as_ref().unwrap_or(ctx);
-    let app = app::get(ctx, &args.name).await?;
+    let app = app::get(ctx, name).await?;
+    let json = args.output.context(ctx, args.dry_run)?;
+    let ctx = json.as_ref().unwrap_or(ctx);
     let options = args.options();
     if app.spec.source.is_none() {
         return app::sync(ctx, &app, &options).await;
     }
     ensure!(
         !args.dry_run.is_on(),
-        "the cluster pulls {}, and a pull has no dry run: {} shows its drift",
-        args.name,
+        "the cluster pulls {name}, and a pull has no dry run: {} shows its drift",
         app.command("diff")
     );
     ensure!(
         options.pruning == Pruning::default(),
-        "the cluster pulls {}: set keepDropped, deleteClaims or deleteDefinitions in its spec.source",
-        args.name
+        "the cluster pulls {name}: set keepDropped, deleteClaims or deleteDefinitions in its spec.source"
     );
     app::pull_now(ctx, &app, &options).await
 }
 
-pub(super) async fn roll_back(
-    RollbackArgs { common, release }: &RollbackArgs,
-    ctx: &Context,
-) -> anyhow::Result<()> {
-    let own = own_namespace(ctx, &common.name).await?;
-    let ctx = own.as_ref().unwrap_or(ctx);
-    let app = app::get(ctx, &common.name).await?;
-    let options = common.options();
-    if app.spec.source.is_some() && !common.dry_run.is_on() {
-        return app::roll_back_pulled(ctx, &app, *release, &options).await;
+pub(super) async fn roll_back(args: &RollbackArgs, ctx: &Context) -> anyhow::Result<()> {
+    let own = own_namespace(ctx, &args.name).await?;
+    args.how
+        .run(own.as_ref().unwrap_or(ctx), &args.name, args.release)
+        .await
+}
+
+impl RollbackOptions {
+    /// The old programs come first: the new ones would migrate the old data again.
+    pub(crate) async fn run(&self, ctx: &Context, name: &str, release: Option<i32>) -> anyhow::Result<()> {
+        let common = &self.common;
+        let app = app::get(ctx, name).await?;
+        let json = common.output.context(ctx, common.dry_run)?;
+        let ctx = json.as_ref().unwrap_or(ctx);
+        let mut options = common.options();
+        let waits = options.wait && !options.dry_run;
+        let mut data = None;
+        if self.with_data {
+            data = Some(SavedData::find(ctx, &app, app::rollback_target(&app, release)?).await?);
+            // They may not get healthy on the newer data.
+            options.wait = false;
+            options.restores_data = true;
+        }
+        if app.spec.source.is_some() && !options.dry_run {
+            app::roll_back_pulled(ctx, &app, release, &options).await?;
+        } else {
+            app::roll_back(ctx, &app, release, &options).await?;
+        }
+        let Some(data) = data else { return Ok(()) };
+        options.wait = waits;
+        Box::pin(data.restore(ctx, &app::get(ctx, name).await?, &options)).await
     }
-    app::roll_back(ctx, &app, *release, &options).await
 }
 
 pub(super) async fn remove(args: &RemoveArgs, ctx: &Context) -> anyhow::Result<()> {
     check_is_not_elsewhere(ctx, &args.name).await?;
     let app = app::get(ctx, &args.name).await?;
+    let json = args.output.context(ctx, args.dry_run)?;
+    let ctx = json.as_ref().unwrap_or(ctx);
     let pruning = args.data.pruning();
     if args.dry_run.is_on() {
-        return ctx
-            .print(&(app::removal_text(ctx, &app, pruning).await? + "Nothing was changed (dry run)\n"));
+        app::print_removal(ctx, &app, pruning).await?;
+        return ctx.print("Nothing was changed (dry run)\n");
     }
     app::remove(ctx, &app, pruning, args.consent.consent()).await
 }

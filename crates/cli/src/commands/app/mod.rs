@@ -12,6 +12,8 @@ use std::process::ExitCode;
 use clap::{Args, Subcommand};
 use skep_client::Context;
 
+pub(crate) use self::{add::create_namespace, change::RollbackOptions, show::print_history};
+
 pub(super) use self::change::{ProgressArgs, PruneArgs};
 use crate::output;
 

@@ -111,9 +111,12 @@ pub(super) async fn status(args: &NameArgs, ctx: &Context) -> anyhow::Result<Exi
 
 pub(super) async fn history(args: &HistoryArgs, ctx: &Context) -> anyhow::Result<()> {
     let own = own_namespace(ctx, &args.name).await?;
-    let ctx = own.as_ref().unwrap_or(ctx);
-    let releases = app::get(ctx, &args.name).await?.spec.releases;
-    if let Some(format) = args.output.format {
+    print_history(own.as_ref().unwrap_or(ctx), &args.name, args.output).await
+}
+
+pub(crate) async fn print_history(ctx: &Context, name: &str, how: ListOutput) -> anyhow::Result<()> {
+    let releases = app::get(ctx, name).await?.spec.releases;
+    if let Some(format) = how.format {
         return output::write_list(format, releases.iter().map(release_entry));
     }
     let mut table = Table::new(["RELEASE", "PHASE", "AGE", "SOURCE", "MESSAGE"]);

@@ -15,7 +15,10 @@ use skep_deploy::{
 
 use super::TrustArgs;
 use crate::{
-    args::{consent::ConsentArgs, write::DryRunArgs},
+    args::{
+        consent::ConsentArgs,
+        {plan::PlanOutput, write::DryRunArgs},
+    },
     commands::app::{ProgressArgs, PruneArgs},
 };
 
@@ -28,6 +31,8 @@ pub(super) struct InstallArgs {
     trust: TrustArgs,
     #[command(flatten)]
     dry_run: DryRunArgs,
+    #[command(flatten)]
+    output: PlanOutput,
     #[command(flatten)]
     wait: ProgressArgs,
     #[command(flatten)]
@@ -59,6 +64,8 @@ pub(super) struct InstallArgs {
 
 pub(super) async fn run(args: InstallArgs, ctx: &Context) -> anyhow::Result<()> {
     let bundle = args.trust.open(ctx, &args.bundle)?;
+    let json = args.output.context(ctx, args.dry_run)?;
+    let ctx = json.as_ref().unwrap_or(ctx);
     let mut options = args.wait.options(&args.prune, args.dry_run.is_on());
     options.roll_back = args.rollback_on_failure;
     options.consent = args.consent.consent();

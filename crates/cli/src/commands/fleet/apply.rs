@@ -19,7 +19,7 @@ use crate::{
 
 #[derive(Args, Debug)]
 #[command(mut_arg("dry_run", |arg| arg.help("Only show the waves")))]
-#[command(mut_arg("timeout", |arg| arg.default_value("10m").help("How long each cluster has to get its workloads ready; 0 for no limit")))]
+#[command(mut_arg("timeout", |arg| arg.default_value("10m").help("How long a cluster has to answer, and to get each workload ready; 0 for no limit")))]
 pub(super) struct ApplyArgs {
     #[command(flatten)]
     release: ReleaseArgs,
@@ -65,6 +65,7 @@ pub(super) async fn run(args: &ApplyArgs, ctx: &Context) -> anyhow::Result<ExitC
             is_pull: false,
             skips_unchanged: false,
             roll_back: args.rollback_on_failure,
+            restores_data: false,
             quiet: true,
             dry_run: false,
             consent: args.consent.unattended(),

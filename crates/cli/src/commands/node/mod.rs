@@ -144,7 +144,7 @@ fn removal_summary(name: &str, response: &RemoveNodeResponse) -> String {
 }
 
 async fn lost(name: &str, ctx: &Context) -> anyhow::Result<()> {
-    let pods = skep_deploy::node::force_delete_pods(ctx, name).await?;
+    let pods = skep_deploy_nodes::node::force_delete_pods(ctx, name).await?;
     output::write(&lost_summary(name, &pods))
 }
 

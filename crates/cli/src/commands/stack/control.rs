@@ -57,19 +57,28 @@ impl ControlArgs {
     pub(super) async fn stop(&self, at: &Locator, ctx: &Context) -> anyhow::Result<()> {
         let target = at.find(ctx, &self.names.words).await?;
         let stack = Services::read(ctx, &target.stack).await?;
-        stack.stop(&target.rest, self.wait.limit()).await
+        let Some(names) = at.services_of(ctx, &target, &stack).await else {
+            return Ok(());
+        };
+        stack.stop(&names, self.wait.limit()).await
     }
 
     pub(super) async fn start(&self, at: &Locator, ctx: &Context) -> anyhow::Result<()> {
         let target = at.find(ctx, &self.names.words).await?;
         let stack = Services::read(ctx, &target.stack).await?;
-        stack.start(&target.rest, self.wait.limit()).await
+        let Some(names) = at.services_of(ctx, &target, &stack).await else {
+            return Ok(());
+        };
+        stack.start(&names, self.wait.limit()).await
     }
 
     pub(super) async fn restart(&self, at: &Locator, ctx: &Context) -> anyhow::Result<()> {
         let target = at.find(ctx, &self.names.words).await?;
         let stack = Services::read(ctx, &target.stack).await?;
-        stack.restart(&target.rest, self.wait.limit()).await
+        let Some(names) = at.services_of(ctx, &target, &stack).await else {
+            return Ok(());
+        };
+        stack.restart(&names, self.wait.limit()).await
     }
 }
 
@@ -77,9 +86,10 @@ impl KillArgs {
     pub(super) async fn kill(&self, at: &Locator, ctx: &Context) -> anyhow::Result<()> {
         let target = at.find(ctx, &self.names.words).await?;
         let stack = Services::read(ctx, &target.stack).await?;
-        stack
-            .kill(&target.rest, &self.signal, self.timeout.duration())
-            .await
+        let Some(names) = at.services_of(ctx, &target, &stack).await else {
+            return Ok(());
+        };
+        stack.kill(&names, &self.signal, self.timeout.duration()).await
     }
 }
 

@@ -18,15 +18,15 @@ use super::{
     target::{FileArgs, LocalProject, Locator, Names, Target, checked, deployed_services},
     upload,
 };
-use crate::args::{consent::ConsentArgs, wait::WaitArgs, write::DryRunArgs};
+use crate::args::{consent::ConsentArgs, plan::PlanOutput, wait::WaitArgs, write::DryRunArgs};
 
 const DEFAULT_TIMEOUT: &str = "15m";
 
 /// Arguments of `skep stack deploy` and `up`.
 #[derive(Args, Debug)]
 #[command(mut_arg("dry_run", |arg| arg.help("Print what would be created, changed, restarted or deleted, and change nothing")))]
-#[command(mut_arg("wait", |arg| arg.help("Wait until all services are healthy [default: false]")))]
-#[command(mut_arg("timeout", |arg| arg.default_value(DEFAULT_TIMEOUT).visible_alias("wait-timeout").help("With --wait: how long to wait; 0 for no limit")))]
+#[command(mut_arg("wait", |arg| arg.help("Wait until all services are healthy; --wait=false: not even until they have started")))]
+#[command(mut_arg("timeout", |arg| arg.default_value(DEFAULT_TIMEOUT).visible_alias("wait-timeout").help("How long to wait; 0 for no limit")))]
 pub(super) struct DeployArgs {
     #[command(flatten)]
     names: Names,
@@ -35,7 +35,7 @@ pub(super) struct DeployArgs {
     is_deploy: bool,
     #[command(flatten)]
     files: FileArgs,
-    /// Return at once; --detach=false is the same as --wait
+    /// Return when the containers have started (`deploy`: at once); --detach=false is the same as --wait
     #[arg(short, long, num_args = 0..=1, require_equals = true, default_value_t = true, default_missing_value = "true", action = ArgAction::Set)]
     detach: bool,
     #[command(flatten)]
@@ -84,6 +84,8 @@ pub(super) struct DeployArgs {
     no_build: bool,
     #[command(flatten)]
     dry_run: DryRunArgs,
+    #[command(flatten)]
+    output: PlanOutput,
     /// Print only warnings and errors
     #[arg(short, long)]
     quiet: bool,
@@ -133,6 +135,8 @@ impl DeployArgs {
     }
 
     async fn run(&self, ctx: &Context, mut files: Unloaded, target: Target) -> anyhow::Result<()> {
+        let json = self.output.context(ctx, self.dry_run)?;
+        let ctx = json.as_ref().unwrap_or(ctx);
         if target.is_named {
             files.rename(&target.stack);
         }
@@ -207,7 +211,7 @@ impl DeployArgs {
 
     fn scope(&self, selection: &Selection, named: &[String]) -> Scope {
         let mut scope = Scope {
-            requires_images: !self.is_deploy,
+            is_compose: !self.is_deploy,
             ..Scope::default()
         };
         if !self.prune || !named.is_empty() {
@@ -232,7 +236,8 @@ impl DeployArgs {
     fn options(&self, ctx: &Context) -> DeployOptions {
         let timeout = self.wait.timeout.duration();
         let waits = self.wait.is_on_or(!self.detach) || self.rollback_on_failure;
-        if !waits && duration::parse(DEFAULT_TIMEOUT).ok() != Some(timeout) {
+        let awaits_start = !self.is_deploy && self.wait.is_on_or(true);
+        if !waits && !awaits_start && duration::parse(DEFAULT_TIMEOUT).ok() != Some(timeout) {
             ctx.warn("--timeout has no effect, as the command does not wait: add --wait");
         }
         DeployOptions {
@@ -250,6 +255,9 @@ impl DeployArgs {
                 _ => Building::Missing,
             },
             wait: waits.then_some(timeout),
+            start_timeout: awaits_start.then_some(timeout),
+            restores_data: false,
+            reuse: skep_deploy::release::Reuse::None,
             roll_back: self.rollback_on_failure,
         }
     }
@@ -263,8 +271,12 @@ pub(super) async fn add_services(
     services: Vec<String>,
 ) -> anyhow::Result<()> {
     let command = DeployArgs::augment_args(clap::Command::new("up"));
-    let args =
-        DeployArgs::from_arg_matches(&command.try_get_matches_from(["up", "--quiet", "--no-deps"])?)?;
+    let args = DeployArgs::from_arg_matches(&command.try_get_matches_from([
+        "up",
+        "--quiet",
+        "--no-deps",
+        "--wait=false",
+    ])?)?;
     let target = Target {
         stack: stack.to_owned(),
         rest: services,

@@ -4,8 +4,10 @@ mod compose_line;
 mod config;
 mod control;
 mod copy;
+mod data;
 mod deploy;
 mod exec;
+mod history;
 mod images;
 mod inspect;
 mod list;
@@ -91,6 +93,16 @@ enum StackCommand {
     Kill(control::KillArgs),
     /// Set the numbers of replicas of services
     Scale(control::ScaleArgs),
+    /// List the releases of a stack
+    History(history::HistoryArgs),
+    /// Go back to an earlier release; the data stays unless you add --with-data
+    Rollback(history::RollbackArgs),
+    /// Back up now; --nightly sets backups up
+    Backup(data::BackupArgs),
+    /// Bring back what the stack lacks from a backup; --replace reverts its data
+    Restore(data::RestoreArgs),
+    /// Move a stack to another node, with its volumes and paths; it is down meanwhile
+    Move(data::MoveArgs),
     /// Remove stacks; their volumes stay
     #[command(visible_alias = "remove")]
     Rm(remove::RemoveArgs),
@@ -126,6 +138,11 @@ pub(crate) async fn run(args: StackArgs, ctx: &Context) -> anyhow::Result<ExitCo
         StackCommand::Restart(args) => args.restart(at, ctx).await?,
         StackCommand::Kill(args) => args.kill(at, ctx).await?,
         StackCommand::Scale(args) => args.scale(at, ctx).await?,
+        StackCommand::History(args) => history::history(&args, at, ctx).await?,
+        StackCommand::Rollback(args) => history::roll_back(&args, at, ctx).await?,
+        StackCommand::Backup(args) => data::back_up(&args, at, ctx).await?,
+        StackCommand::Restore(args) => data::restore(&args, at, ctx).await?,
+        StackCommand::Move(args) => data::relocate(&args, at, ctx).await?,
         StackCommand::Rm(args) => return remove::remove(&args, at, ctx).await,
         StackCommand::Down(args) => return remove::down(&args, at, ctx).await,
         StackCommand::Config(args) => config::run(&args, at, ctx)?,

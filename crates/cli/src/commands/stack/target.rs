@@ -1,12 +1,22 @@
 //! Which stack a command means. Compose takes it from the project's files or from `-p`; Swarm's form names it first.
 
-use std::path::{Path, PathBuf};
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+};
 
 use anyhow::{Context as _, anyhow, bail, ensure};
 use clap::Args;
 use skep_api::stack::{member_name, object_name};
 use skep_client::{Context, errors::if_permitted};
-use skep_deploy::stack::{Services, project::Unloaded};
+use skep_deploy::{
+    app,
+    stack::{
+        Services,
+        project::{Loaded, Unloaded},
+    },
+};
+use skep_deploy_compose::Outline;
 
 use super::{ProjectArgs, stack_name};
 
@@ -62,6 +72,19 @@ pub(super) struct LocalProject {
     pub stack: String,
     /// Empty if the files have errors.
     services: Vec<String>,
+}
+
+/// A project as its profiles enable it.
+pub(super) struct Enabled {
+    pub loaded: Loaded,
+    pub outline: Outline,
+}
+
+impl Enabled {
+    /// By the names of their containers.
+    pub(super) fn services(&self) -> BTreeSet<String> {
+        self.loaded.project.services().map(member_name).collect()
+    }
 }
 
 impl FileArgs {
@@ -127,6 +150,59 @@ impl Locator {
     /// True if the files at hand are those of this stack.
     pub(super) fn has_files_of(&self, stack: &str) -> bool {
         !self.file.is_empty() || self.peek().is_ok_and(|local| local.stack == stack)
+    }
+
+    /// The target's project with its enabled services, if the command has found the stack by these files. As under Compose, a
+    /// stack that is only named has no profiles.
+    pub(super) async fn enabled(&self, ctx: &Context, target: &Target) -> anyhow::Result<Option<Enabled>> {
+        if target.is_named
+            || !self.has_files_of(&target.stack)
+            || self.file.iter().any(|file| file == Path::new("-"))
+        {
+            return Ok(None);
+        }
+        let files = self.project.read(&self.file, Some(&target.stack), |_| {})?;
+        // Whoever may stop a stack need not be allowed to read its variables.
+        let variables = app::site_variables(ctx, &target.stack).await.unwrap_or_default();
+        let outline = files.outline(&variables).unwrap_or_default();
+        let broken = "the Compose file has errors, which `skep stack config` shows: mend them, or name the stack from another directory";
+        let loaded = files.load(&variables).ok().context(broken)?;
+        Ok(Some(Enabled { loaded, outline }))
+    }
+
+    /// As [`Self::enabled`]. An error in the files keeps nobody from stopping the stack.
+    pub(super) async fn enabled_if_valid(&self, ctx: &Context, target: &Target) -> Option<Enabled> {
+        let warn = |_: &anyhow::Error| {
+            ctx.warn(
+                "the Compose file has errors, so its profiles do not count: `skep stack config` shows them",
+            );
+        };
+        self.enabled(ctx, target).await.inspect_err(warn).ok()?
+    }
+
+    /// The named services, or else those that the command means by default; `None` if there are none.
+    pub(super) async fn services_of(
+        &self,
+        ctx: &Context,
+        target: &Target,
+        stack: &Services<'_>,
+    ) -> Option<Vec<String>> {
+        if !target.rest.is_empty() {
+            return Some(target.rest.clone());
+        }
+        let enabled = self
+            .enabled_if_valid(ctx, target)
+            .await
+            .map(|project| project.services());
+        Some(stack.by_default(enabled.as_ref())).filter(|names| !names.is_empty())
+    }
+
+    /// For a command that takes no services.
+    pub(super) async fn find_stack(&self, ctx: &Context, name: Option<&str>) -> anyhow::Result<String> {
+        match name {
+            Some(name) => checked(ctx, name),
+            None => Ok(self.find(ctx, &[]).await?.stack),
+        }
     }
 
     /// For a command that takes any number of services.

@@ -96,7 +96,7 @@ async fn fetch(ctx: &Context, format: Option<&str>) -> anyhow::Result<(String, b
     let mut document = convert::value_from_struct(answer.into_inner().summary.unwrap_or_default());
     let mut summary: skep_observe_verdict::Status = serde_json::from_value(document.clone())?;
     // Without a quorum, its requests would wait.
-    let stranded = tokio::time::timeout(REFRESH, skep_deploy::api_address::stranded(ctx)).await;
+    let stranded = tokio::time::timeout(REFRESH, skep_deploy_nodes::api_address::stranded(ctx)).await;
     for (address, link) in stranded.unwrap_or_default() {
         let mut finding = Finding::new(
             skep_observe_verdict::Code::AddressOutsideNetwork,

@@ -2,10 +2,12 @@
 //!
 //! Admission has checked who has listed an object in an application. It has not checked the objects of a listed child or Helm release.
 
-use super::{
-    Pruning, children,
-    survey::{Dropped, PruneAction, Target, Wanted, survey},
+use skep_deploy_plan::{
+    Pruning,
+    dropped::{Dropped, Entries, Fate, Listed},
 };
+
+use super::{children, survey::survey};
 use crate::{
     app::{Record, entry},
     authority::{Action, Audit, HelmVerb, Intent, RecordRef, audit_helm},
@@ -15,7 +17,7 @@ use crate::{
 pub(crate) async fn audit_pruning(
     audit: &mut Audit<'_>,
     record: &Record<'_>,
-    wanted: Wanted<'_>,
+    wanted: Entries<'_>,
     pruning: Pruning,
 ) -> anyhow::Result<()> {
     if audit.is_waived() || pruning.is_off || !record.exists() {
@@ -51,17 +53,14 @@ pub(super) async fn audit_deletions<'a>(
     let spec = &record.app.spec;
     let mut all = Vec::new();
     let mut unlisted = Vec::new();
-    for one in surveyed
-        .into_iter()
-        .filter(|one| one.action == PruneAction::Delete)
-    {
-        for (id, _) in &one.objects {
+    for one in surveyed.into_iter().filter(|one| one.fate == Fate::Delete) {
+        for id in one.objects.iter().map(|live| &live.id) {
             all.push(Intent::of_id(Action::Delete, id));
             if spec.position(entry(id).identity()).is_err() {
                 unlisted.push(Intent::of_id(Action::Delete, id));
             }
         }
-        if let Target::Chart(chart) = &one.target {
+        if let Listed::Chart(chart) = &one.listed {
             let release = chart.split_once('/').unwrap_or_default();
             audit_helm(audit, release, HelmVerb::Uninstall, spec).await?;
         }

@@ -5,11 +5,11 @@ use std::{cmp::Reverse, collections::BTreeMap};
 use serde_json::json;
 use skep_api::{Application, Kind, ObjectKey, Resource};
 use skep_client::{errors::if_permitted, live};
-
-use super::{
+use skep_deploy_plan::{
     Pruning,
-    survey::{Dropped, PruneAction, Target},
+    dropped::{Dropped, Fate},
 };
+
 use crate::{
     app::Record,
     sync_order::{Wave, dependency_depths},
@@ -21,11 +21,11 @@ pub(super) fn to_remove<'a>(
 ) -> anyhow::Result<Vec<Application>> {
     let mut children: Vec<Application> = Vec::new();
     for one in surveyed {
-        if let (Target::Object(_), [(id, live)], PruneAction::Delete) =
-            (&one.target, &one.objects[..], &one.action)
-            && id.kind == Kind::Application
+        if let Some(child) = one
+            .object()
+            .filter(|live| one.fate == Fate::Delete && live.id.kind == Kind::Application)
         {
-            children.push(live::typed(live.clone())?);
+            children.push(live::typed(child.object.clone())?);
         }
     }
     let depths = dependency_depths(&children);
@@ -37,7 +37,7 @@ pub(super) fn to_remove<'a>(
 }
 
 /// The fate of each child's objects, for people.
-pub(super) async fn preview(
+pub(crate) async fn preview(
     record: &Record<'_>,
     surveyed: &[Dropped],
     pruning: Pruning,
@@ -78,12 +78,12 @@ pub(super) async fn remove(
 pub(super) fn keep(surveyed: &mut [Dropped], kept: &BTreeMap<ObjectKey, String>) {
     for (key, why) in kept {
         for one in &mut *surveyed {
-            let has_child = one.objects.iter().any(|(id, _)| match id.kind {
+            let has_child = one.objects.iter().map(|live| &live.id).any(|id| match id.kind {
                 Kind::Application => id.namespace == key.namespace && id.name == key.name,
                 kind => kind == Kind::Namespace && id.name == key.namespace,
             });
             if has_child {
-                one.action = PruneAction::Keep(why.clone());
+                one.fate = Fate::Keep(why.clone());
             }
         }
     }

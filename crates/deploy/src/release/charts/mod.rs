@@ -10,6 +10,7 @@ use serde_json::Value;
 use skep_api::{ApplicationObject, ApplicationSpec, yaml};
 use skep_client::{Header, discovery, documents::Document};
 use skep_deploy_bundle::{Bundle, Chart};
+use skep_deploy_plan::{Action, ChartChange, Detail, Item};
 use skep_deploy_render::object_name;
 use tokio::process::Command;
 
@@ -157,23 +158,38 @@ impl ChartRelease {
             .await
     }
 
-    /// The release's part of the plan; `None` if the cluster runs this chart with these values.
-    pub(super) async fn changes(&self, session: &Session<'_>) -> anyhow::Result<Option<String>> {
-        let chart = &self.chart.chart;
-        let title = self.title();
+    /// Has [`Self::deploy`] go back to a revision with this chart and these values.
+    pub(super) fn roll_back(&mut self) {
+        self.reuse = Reuse::RollBack;
+    }
+
+    /// The release's part of the plan.
+    pub(super) async fn changes(&self, session: &Session<'_>) -> anyhow::Result<ChartChange> {
+        let mut change = ChartChange {
+            name: self.name(),
+            action: Action::Unchanged,
+            chart: self.chart.chart.clone(),
+            has_site_values: self.are_remembered,
+            parts: Vec::new(),
+            restarted: Vec::new(),
+        };
         let record = self.last_record(session).await?;
         if record.as_ref().is_some_and(|record| self.is_deployed(record)) {
-            return Ok(None);
+            return Ok(change);
         }
         if record.is_none_or(|record| record.revision == 1 && self.is_abandoned(&record)) {
-            let objects = differences(&[], &self.preview(session, false).await?);
-            return Ok(Some(format!("+ {title} is installed from {chart}\n{objects}")));
+            change.action = Action::Create;
+            add_differences(&mut change, &[], &self.preview(session, false).await?);
+        } else {
+            change.action = Action::Change;
+            change.parts = self.definitions(session).await?.apply(session, true).await?;
+            add_differences(
+                &mut change,
+                &self.applied(session).await?,
+                &self.preview(session, true).await?,
+            );
         }
-        let objects = differences(&self.applied(session).await?, &self.preview(session, true).await?);
-        let definitions = self.definitions(session).await?.apply(session, true).await?;
-        Ok(Some(format!(
-            "~ {title} is upgraded to {chart}\n{definitions}{objects}"
-        )))
+        Ok(change)
     }
 
     /// Refuses an upgrade that would delete a claim, unless the user has allowed that.
@@ -228,7 +244,7 @@ impl ChartRelease {
         let definitions = Definitions::of(session, &mut show("crds"), &self.rendered).await?;
         match self.reuse {
             Reuse::None => Ok(definitions),
-            Reuse::Restore | Reuse::Repeat => definitions.missing(session).await,
+            Reuse::Restore | Reuse::RollBack | Reuse::Repeat => definitions.missing(session).await,
         }
     }
 
@@ -307,24 +323,31 @@ impl ChartRelease {
     }
 }
 
-/// A line for each object that is created, changed or deleted. Hooks are not part of a release.
-fn differences(before: &[Value], after: &[Value]) -> String {
-    let mut before: BTreeMap<String, &Value> = before
-        .iter()
-        .map(|object| (object_name(object), object))
-        .collect();
-    let mut text = String::new();
+/// Adds each object that is created, changed or deleted. Hooks are not part of a release.
+fn add_differences(change: &mut ChartChange, before: &[Value], after: &[Value]) {
+    let mut before = BTreeMap::from_iter(before.iter().map(|object| (object_name(object), object)));
     for object in after
         .iter()
         .filter(|object| Header::of(object).annotation("helm.sh/hook").is_none())
     {
         let name = object_name(object);
-        match before.remove(&name) {
-            None => text += &format!("    + {name}\n"),
-            Some(old) if old != object => text += &format!("    ~ {name}\n"),
-            Some(_) => {}
-        }
+        let action = match before.remove(&name) {
+            None => Action::Create,
+            Some(old) if old == object => continue,
+            Some(old) => {
+                let workload = Item::new(object.clone())
+                    .ok()
+                    .filter(|new| new.template().is_some());
+                change
+                    .restarted
+                    .extend(workload.filter(|new| new.has_other_template(old)));
+                Action::Change
+            }
+        };
+        change.parts.push(Detail::Part { action, name });
     }
-    text.extend(before.keys().map(|name| format!("    - {name}\n")));
-    text
+    let action = Action::Delete;
+    change
+        .parts
+        .extend(before.into_keys().map(|name| Detail::Part { action, name }));
 }

@@ -6,6 +6,7 @@ use skep_client::{
     live,
     writes::{delete_if_present, deletion},
 };
+use skep_deploy_plan::{Detail, Reuse};
 use skep_image_registry::NamedImages;
 
 use super::ChartRelease;
@@ -16,7 +17,7 @@ use crate::{
         helm::{UNLIMITED, capture},
     },
     release::{
-        delays,
+        delays, failed_hooks,
         helm_record::{LABEL, Record},
         session::{Session, lacks_namespace},
         values::SiteValues,
@@ -32,9 +33,10 @@ impl ChartRelease {
     ) -> anyhow::Result<()> {
         // Again, as the chart may render differently now that the bundle's manifests are applied.
         self.check_claims(session).await?;
+        let has_rolled_back = self.roll_back_revision(session).await?;
         self.undo_other_attempt(session).await?;
         // Only a Helm that has run as the record's author shows that the author may write in the chart's namespace.
-        if !self.upgrade(session).await? && !self.is_run_as_user() {
+        if (has_rolled_back || !self.upgrade(session).await?) && !self.is_run_as_user() {
             return Ok(());
         }
         self.declare_images(session).await?;
@@ -93,22 +95,67 @@ impl ChartRelease {
             }
             return Ok(());
         };
-        let ctx = session.ctx;
-        if !session.options.pruning.delete_claims {
-            let holders =
-                DataHolders::of(ctx, &self.helm, &self.namespace, name, Operation::Rollback).await?;
-            holders
-                .check_revision(ctx, &self.helm, u32::try_from(target.revision).ok())
-                .await?;
-        }
-        let verb = HelmVerb::Rollback(u32::try_from(target.revision).ok());
-        let is_trusted = self.check_records(session, verb).await?;
         session.print_line(&format!(
             "taking back the unfinished revision {} of release {name}",
             last.revision
         ))?;
+        self.helm_rollback(session, target, &["--no-hooks".to_owned()])
+            .await
+    }
+
+    /// For a rollback: has Helm return to its newest revision with this chart and these values, which runs only the hooks for
+    /// rollbacks. False if there is none, or if it is the deployed one.
+    async fn roll_back_revision(&self, session: &Session<'_>) -> anyhow::Result<bool> {
+        if self.reuse != Reuse::RollBack {
+            return Ok(false);
+        }
+        let records = self.records(session).await?;
+        let has_worked =
+            |record: &&Record| self.has_made(record) && ["deployed", "superseded"].contains(&&*record.status);
+        let Some((target, last)) = records.iter().rfind(has_worked).zip(records.last()) else {
+            return Ok(false);
+        };
+        if self.is_deployed(last) || last.status.starts_with("pending-") {
+            return Ok(false);
+        }
+        let name = &self.chart.release;
+        session.print_line(&format!(
+            "rolling release {name} back to revision {}",
+            target.revision
+        ))?;
+        self.definitions(session).await?.apply(session, false).await?;
+        self.helm_rollback(session, target, &wait_flags(session)).await?;
+        // Helm copies the label, which counts only with the revision's own number.
+        if let Some(new) = self
+            .last_record(session)
+            .await?
+            .filter(|new| new.revision == last.revision + 1)
+        {
+            let patch = json!({ "metadata": { "labels": { LABEL: format!("{}-{}", self.fingerprint(), new.revision) } } });
+            live::merge(session.ctx, &new.id, "", patch).await?;
+        }
+        Ok(true)
+    }
+
+    async fn helm_rollback(
+        &self,
+        session: &Session<'_>,
+        target: &Record,
+        flags: &[String],
+    ) -> anyhow::Result<()> {
+        let ctx = session.ctx;
+        let name = &self.chart.release;
+        let revision = u32::try_from(target.revision).ok();
+        if !session.options.pruning.delete_claims {
+            let holders =
+                DataHolders::of(ctx, &self.helm, &self.namespace, name, Operation::Rollback).await?;
+            holders.check_revision(ctx, &self.helm, revision).await?;
+        }
+        let is_trusted = self.check_records(session, HelmVerb::Rollback(revision)).await?;
         let mut command = self.helm(session).await?;
-        command.args(["rollback", "--no-hooks", name, &target.revision.to_string()]);
+        command
+            .args(["rollback", name, &target.revision.to_string()])
+            .args(flags);
         let undone = capture(command.args(self.helm.overwriting(ctx, &self.namespace, name).await?)).await;
         if !is_trusted {
             disown_last_revision(ctx, &self.namespace, name).await?;
@@ -128,7 +175,8 @@ impl ChartRelease {
             Some(record) if self.is_deployed(&record) => {
                 // The user who deployed it may not have been allowed to create them.
                 let missing = self.definitions(session).await?.missing(session).await?;
-                let created = missing.apply(session, false).await?;
+                let created =
+                    String::from_iter(missing.apply(session, false).await?.iter().map(Detail::line));
                 return session
                     .print_line(format!("release {name} unchanged\n{created}").trim_end())
                     .map(|()| false);
@@ -149,7 +197,6 @@ impl ChartRelease {
         if is_first && self.adopts() {
             self.inherit(session).await?;
         }
-        let timeout = Some(session.options.timeout).filter(|timeout| !timeout.is_zero());
         let mut command = self.helm_as_operator(session).await?;
         command.args(["upgrade", "--install", "--reset-values"]);
         self.unpacked.add_to(&mut command, &self.helm).await?;
@@ -159,21 +206,24 @@ impl ChartRelease {
             command.arg("--force-conflicts");
         }
         command.arg(format!("--labels={LABEL}={}-{revision}", self.fingerprint()));
-        command.arg(format!(
-            "--timeout={}ms",
-            timeout.unwrap_or(UNLIMITED).as_millis()
-        ));
+        command.args(wait_flags(session));
+        // Helm no longer has the revision that this goes back to.
+        command.args((self.reuse == Reuse::RollBack && revision > 1).then_some("--no-hooks"));
         command.args(
             lacks_namespace(session.ctx, &self.namespace)
                 .await?
                 .then_some("--create-namespace"),
         );
-        if session.options.wait {
-            command.args(["--wait", "--wait-for-jobs"]);
-        }
-        tokio::select! {
-            result = self.run_adopting(session, &mut command, revision > 1) => result.map(|()| true).with_context(|| format!("cannot deploy the release {name}")),
+        let deployed = tokio::select! {
+            result = self.run_adopting(session, &mut command, revision > 1) => result,
             never = delays::report(session.ctx, &self.namespace) => match never {},
+        };
+        match deployed {
+            Ok(()) => Ok(true),
+            Err(failure) => {
+                let failure = failed_hooks::with_output_of_chart(session.ctx, &self.namespace, failure).await;
+                Err(failure.context(format!("cannot deploy the release {name}")))
+            }
         }
     }
 
@@ -188,4 +238,16 @@ impl ChartRelease {
     async fn delete(&self, session: &Session<'_>, record: &Record) -> anyhow::Result<()> {
         delete_if_present(session.ctx, deletion(&record.id)).await
     }
+}
+
+fn wait_flags(session: &Session<'_>) -> Vec<String> {
+    let timeout = Some(session.options.timeout).filter(|timeout| !timeout.is_zero());
+    let mut flags = vec![format!(
+        "--timeout={}ms",
+        timeout.unwrap_or(UNLIMITED).as_millis()
+    )];
+    if session.options.wait {
+        flags.extend(["--wait", "--wait-for-jobs"].map(str::to_owned));
+    }
+    flags
 }

@@ -1,11 +1,12 @@
 //! The state of a stack's services, from their workloads, pods and Services.
 
 mod pod;
+mod start;
 
 use skep_api::stack::container_failure;
 use skep_api::{
-    Condition, ConditionStatus, Container, ContainerStatus, ImagePullPolicy, Job, Kind, Pod, Protocol,
-    ServiceType,
+    Condition, ConditionStatus, Container, ContainerStatus, Exposure, ImagePullPolicy, Job, Kind, Pod,
+    Protocol, ServiceType,
     health::Rule,
     rollout::{ROLLED_BACK, RolloutPhase},
     stack::{ImagePin, RUNS_ONCE, SERVICE},
@@ -13,6 +14,7 @@ use skep_api::{
 use skep_client::Context;
 
 pub use self::pod::{obstacle, stays_with};
+pub(super) use self::start::Start;
 use super::{
     inventory::{self, Item, WORKLOADS},
     run_state,
@@ -72,7 +74,7 @@ pub struct Service {
     /// The pods of the workload.
     pub pods: Vec<Item>,
     /// The Services of its published ports.
-    published: Vec<Item>,
+    pub(super) published: Vec<Item>,
 }
 
 /// Whether a service has converged.
@@ -116,6 +118,11 @@ impl Service {
             || run_state::is_finished(workload)
             || self.replicas().1 == 0
             || self.end().is_some()
+    }
+
+    /// True if it has run to its end without an error.
+    pub(super) fn has_completed(&self) -> bool {
+        run_state::has_completed(&self.workload, &Vec::from_iter(&self.pods))
     }
 
     /// False with `pull_policy: never`.
@@ -228,19 +235,8 @@ impl Service {
             let obstacle = refused.or_else(|| self.obstacle());
             return (Phase::Waiting, obstacle.unwrap_or_else(|| "starting".to_owned()));
         }
-        let is_pending = |item: &&Item| {
-            item.get::<skep_api::Service>().is_some_and(|service| {
-                service.spec.r#type == ServiceType::LoadBalancer && address(service).is_none()
-            })
-        };
-        if let Some(service) = self.published.iter().find(is_pending) {
-            let reason = service
-                .condition("AddressAssigned", ConditionStatus::False)
-                .map(message);
-            return (
-                Phase::Waiting,
-                reason.unwrap_or_else(|| "publishing its ports".to_owned()),
-            );
+        if let Some((_, reason)) = self.closed_port() {
+            return (Phase::Waiting, reason);
         }
         let succeeded = self.workload.get::<Job>().map_or(0, |job| job.status.succeeded);
         let word = match self.replicas() {
@@ -250,6 +246,24 @@ impl Service {
             _ => "running",
         };
         (Phase::Up, word.to_owned())
+    }
+
+    /// Why a published port is not open yet, and whether somebody else has it.
+    pub(super) fn closed_port(&self) -> Option<(bool, String)> {
+        let is_pending = |item: &&Item| {
+            item.get::<skep_api::Service>().is_some_and(|service| {
+                service.spec.r#type == ServiceType::LoadBalancer && address(service).is_none()
+            })
+        };
+        let pending = self.published.iter().find(is_pending)?;
+        Some(
+            match pending.condition(Exposure::CONDITION, ConditionStatus::False) {
+                Some(condition) if condition.reason != Exposure::STOPPED => {
+                    (condition.reason == Exposure::PORT_TAKEN, message(condition))
+                }
+                _ => (false, "publishing its ports".to_owned()),
+            },
+        )
     }
 
     /// True if the status is about the current spec.

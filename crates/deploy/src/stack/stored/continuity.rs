@@ -54,6 +54,8 @@ pub(super) fn check(ctx: &Context, site: &Site, live: &[Item], wanted: &[Item]) 
             Some(new) if new != old => bail!(
                 "{service} has its {path} in {data}, and would start without that data; nothing was changed: keep the mount as it is, or move the data and run `skep stack deploy`"
             ),
+            // The plan names the services that write to the same data.
+            None if after.values().any(|new| new == old) => {}
             None => ctx.warn(format_args!(
                 "{data} is no longer at {path} of {service}; its data is not deleted"
             )),
@@ -71,7 +73,7 @@ pub(super) fn check(ctx: &Context, site: &Site, live: &[Item], wanted: &[Item]) 
             && has(live, service)
             && !has(wanted, service)
         {
-            ctx.warn(format_args!("the data of {service} stays in claim {claim}: under another name, the service starts without it"));
+            ctx.warn(format_args!("the data of {service} stays in volume {claim}: under another name, the service starts without it"));
         }
     }
     Ok(())
@@ -114,8 +116,8 @@ impl Mounted {
     fn location(&self) -> Option<String> {
         match self {
             Self::Path(path) => Some(format!("the node's {path}")),
-            Self::Claim { name, sub_path } if sub_path.is_empty() => Some(format!("claim {name}")),
-            Self::Claim { name, sub_path } => Some(format!("{sub_path} of claim {name}")),
+            Self::Claim { name, sub_path } if sub_path.is_empty() => Some(format!("volume {name}")),
+            Self::Claim { name, sub_path } => Some(format!("{sub_path} of volume {name}")),
             Self::Other => None,
         }
     }

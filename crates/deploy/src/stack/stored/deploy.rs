@@ -1,10 +1,14 @@
-//! Converts and deploys a [`StoredProject`] as if in its directory. Nothing is built, adopted or copied into claims.
+//! Converts and deploys a [`StoredProject`] as if in its directory. Nothing is built, and no container of Compose is stopped.
 
-use std::collections::BTreeMap;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::{Path, PathBuf},
+};
 
 use anyhow::{Context as _, bail, ensure};
 use skep_api::{
     Kind, Secret,
+    host_paths::is_within,
     stack::{CONTAINER_OPTIONS, SERVICE, member_name},
 };
 use skep_client::{Context, ResourceId, live};
@@ -24,7 +28,9 @@ use crate::{
         DeployOptions, Pull, Survey,
         images::is_build_tag,
         inventory::{self, Item, WORKLOADS},
-        pin_images, release, restricted,
+        left_volumes,
+        local_node::visible_nodes,
+        pin_images, release, restricted, survey,
     },
 };
 
@@ -40,13 +46,20 @@ pub(crate) async fn deploy_stored(
         has_stand_ins: false,
     };
     let project = reported(ctx, |report| replay::load(stored, &variables, &parsed, report))?;
-    let live = workloads(ctx, stack).await?;
+    let mut live = workloads(ctx, stack).await?;
     let mut survey = Survey::of_stored(ctx, stack, &project).await?;
-    survey.scope.requires_images = true;
+    survey.scope.is_compose = true;
+    survey.scope.untouched = replay::disabled(stored, &variables, &parsed, &project);
+    live.retain(|old| !survey.scope.leaves(old));
     // Somebody else's files are converted as for their author.
     let is_trusted = Verdict::of(ctx, &origin.records, &[]).await?.is_trusted();
     survey.site.opens_localhost &= is_trusted;
-    let options = Options {
+    if is_trusted {
+        survey.site.remote_volumes = left_volumes::to_adopt(&survey.left)?;
+    } else {
+        left_volumes::warn(ctx, &survey.left);
+    }
+    let mut options = Options {
         name: stack.to_owned(),
         always_pull: stored.always_pull,
         restarts_for_edits: false,
@@ -54,6 +67,10 @@ pub(crate) async fn deploy_stored(
         images: built_images(ctx, &project, &live)?,
         site: site_of(stored, &survey.site),
     };
+    // An upload has no directory that a service could write to.
+    if options.site.directory == Directory::Elsewhere && options.site.copy_to.is_none() {
+        options.site.copy_to = survey::copy_target("", &options.site, &visible_nodes(ctx).await?).ok();
+    }
     let (mut converted, kept) = convert(ctx, (stored, &project), &options, &variables)?;
     let wanted: Vec<Item> = converted
         .objects
@@ -74,6 +91,7 @@ pub(crate) async fn deploy_stored(
         restricted::keep_localhost(ctx, stack, &mut converted.objects).await?;
     }
     let how = DeployOptions {
+        reuse: skep_deploy_plan::Reuse::Restore,
         prune: !install.pruning.is_off,
         dry_run: install.dry_run,
         wait: install.wait.then_some(install.timeout),
@@ -84,7 +102,7 @@ pub(crate) async fn deploy_stored(
     if stored.pins_images {
         pin_images(ctx, stack, &survey, &mut converted.objects, Pull::Policy, how).await?;
     }
-    let upload = async |_: &Upload| Ok(());
+    let upload = async |files: &Upload| fill(ctx, stack, stored, files).await;
     release::deploy(
         ctx,
         stack,
@@ -116,14 +134,79 @@ fn convert(
             "a service would get a copy of {path}, which only the project's directory has: upload it, or deploy there"
         );
     }
-    if let Some(Upload { source, .. }) = converted.uploads.first() {
-        bail!("only `skep stack deploy --copy-files` copies {source} into a claim");
+    let lacks = |source: &str| {
+        stored
+            .outlines
+            .keys()
+            .any(|path| is_within(path, replay::key(source)))
+    };
+    if let Some(Upload { source, .. }) = converted.uploads.iter().find(|files| lacks(&files.source)) {
+        bail!(
+            "a volume would get a copy of {source}, which only the project's directory has: upload it, or deploy there"
+        );
     }
     let kept = with_side_files(stored, &files, options, variables).context("the Compose file has errors")?;
-    for path in stored.files.keys().filter(|path| !kept.files.contains_key(*path)) {
+    let is_copied = |path: &str| {
+        converted
+            .uploads
+            .iter()
+            .any(|files| is_within(path, replay::key(&files.source)))
+    };
+    for path in stored
+        .files
+        .keys()
+        .filter(|path| !kept.files.contains_key(*path) && !is_copied(path))
+    {
         ctx.warn(format_args!("{path} has no effect, and is not kept: nothing names it, or its service mounts the path of a node or a claim"));
     }
     Ok((converted, kept))
+}
+
+/// Copies uploaded files into their claim. A browser reports no owners, so every user of the container may write them.
+async fn fill(
+    ctx: &Context,
+    stack: &str,
+    stored: &StoredProject,
+    Upload { source, claim }: &Upload,
+) -> anyhow::Result<()> {
+    let file = tempfile::NamedTempFile::new()?;
+    let mut archive = tar::Builder::new(file.reopen()?);
+    let mut directories = BTreeSet::new();
+    for (path, stored) in &stored.files {
+        let Ok(below) = Path::new(path).strip_prefix(replay::key(source)) else {
+            continue;
+        };
+        let path = PathBuf::from_iter(Path::new(Upload::ENTRY).join(below).components());
+        let parents = Vec::from_iter(path.ancestors().skip(1).filter(|parent| *parent != Path::new("")));
+        for parent in parents
+            .into_iter()
+            .rev()
+            .filter(|parent| directories.insert(parent.to_path_buf()))
+        {
+            archive.append_data(&mut header(tar::EntryType::Directory, 0o777, 0), parent, &[][..])?;
+        }
+        let content = stored.content().map_err(anyhow::Error::msg)?;
+        let mut header = header(tar::EntryType::Regular, stored.mode | 0o666, content.len());
+        archive.append_data(&mut header, &path, &content[..])?;
+    }
+    archive.finish()?;
+    crate::volume::fill(
+        ctx,
+        &ResourceId::new(Kind::PersistentVolumeClaim, stack, claim),
+        file.path(),
+    )
+    .await
+}
+
+fn header(kind: tar::EntryType, mode: u32, bytes: usize) -> tar::Header {
+    let mut header = tar::Header::new_gnu();
+    header.set_entry_type(kind);
+    header.set_mode(mode);
+    header.set_uid(0);
+    header.set_gid(0);
+    header.set_mtime(jiff::Timestamp::now().as_second().unsigned_abs());
+    header.set_size(bytes as u64);
+    header
 }
 
 fn reported<T>(ctx: &Context, step: impl FnOnce(&mut Report) -> T) -> T {

@@ -84,6 +84,21 @@ pub(super) fn load(
     skep_deploy_compose::load(&input, files, report).context("the Compose file has errors")
 }
 
+/// The services that the project's profiles do not enable, by the names of their containers.
+pub(super) fn disabled(
+    project: &StoredProject,
+    site_variables: &str,
+    files: &dyn Files,
+    loaded: &Project,
+) -> BTreeSet<String> {
+    let report = &mut Report::default();
+    let input = input(project, site_variables, report).ok();
+    let outline = input.and_then(|input| skep_deploy_compose::Outline::of(&input, files, report));
+    let all = outline.iter().flat_map(skep_deploy_compose::Outline::services);
+    let disabled = all.filter(|key| loaded.services().all(|enabled| enabled != *key));
+    disabled.map(skep_api::stack::member_name).collect()
+}
+
 /// All variables that the project is loaded with.
 pub(super) fn variables(
     project: &StoredProject,

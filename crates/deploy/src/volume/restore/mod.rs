@@ -60,13 +60,15 @@ pub struct Options {
     pub sealing_keys: String,
 }
 
-/// One piece of data, and the place that gets it.
+/// Data without its objects, and the place that gets it.
 #[derive(Clone, Debug)]
 pub enum Selection {
     /// The claim's name in the backup, and the claim to fill.
     Claim(String, ObjectKey),
     /// The path in the backup, and the path to fill.
     Path(String, String),
+    /// These claims and paths, each in its own place.
+    Together(Vec<Source>),
 }
 
 /// The counts of a restore, or of its dry run.
@@ -167,7 +169,7 @@ impl Options {
                 *name != to.name || self.namespace.as_ref() != Some(&to.namespace)
             }
             Some(Selection::Path(path, to)) => path != to,
-            None => false,
+            Some(Selection::Together(_)) | None => false,
         }
     }
 
@@ -180,6 +182,7 @@ impl Options {
                 (None, _) => true,
                 (Some(Selection::Claim(name, _)), Source::Claim(key)) => *name == key.name,
                 (Some(Selection::Path(path, _)), Source::Path(own)) => *path == own.path,
+                (Some(Selection::Together(all)), _) => all.contains(source),
                 _ => false,
             }
     }

@@ -120,7 +120,8 @@ fn time_limit(operation: &Operation) -> Duration {
     match operation {
         Operation::Query(_) | Operation::Channel(_) => Duration::from_mins(2),
         Operation::Action(action) => match **action {
-            Action::BackUp { .. } | Action::Restore(_) => Duration::from_hours(12),
+            Action::BackUp { .. } | Action::SetUpBackups { .. } => Duration::from_hours(12),
+            _ if action.restores() => Duration::from_hours(12),
             _ => Duration::from_hours(1),
         },
     }

@@ -30,6 +30,7 @@ pub(super) fn of_action(action: &Action) -> Attributes {
     match action {
         Action::DeployStack(upload) | Action::DeployManifests(upload) => to_deploy(&upload.app.namespace),
         Action::InstallBundle(bundle) => to_deploy(&bundle.app.namespace),
+        Action::AddGit(git) => to_deploy(&git.app.namespace),
         Action::Edit(edit) => on_app("update", &edit.app),
         Action::UpdateImages { app } | Action::Sync { app } | Action::RollBack { app, .. } => {
             on_app("update", app)
@@ -39,6 +40,7 @@ pub(super) fn of_action(action: &Action) -> Attributes {
         Action::Drain { node, .. } => Attributes::collection("patch", Kind::Node, "").named(node),
         Action::Invite { .. } => Attributes::path("post", "/skep.v1.Trust/CreateToken"),
         Action::BackUp { schedule } => on_schedule("patch", schedule),
+        Action::SetUpBackups { .. } => Attributes::collection("create", Kind::BackupSchedule, ""),
         Action::Restore(restore) => on_schedule("get", &restore.schedule),
     }
 }
@@ -52,7 +54,7 @@ pub(super) fn reads_repository(operation: &Operation) -> bool {
     match operation {
         Operation::Channel(_) => true,
         Operation::Query(query) => matches!(query, Query::Backups(_)),
-        Operation::Action(action) => matches!(**action, Action::Restore(_)),
+        Operation::Action(action) => action.restores(),
     }
 }
 

@@ -8,14 +8,17 @@ use std::{
     process::ExitCode,
 };
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, ensure};
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
-use skep_api::{BackupAttempt, BackupSchedule, Kind, Secret};
+use skep_api::BackupSchedule;
 use skep_cli::output::{self, ListOutput};
-use skep_client::{Context, ResourceId, format::Table, live, writes::request_id};
-use skep_deploy::volume::restore::download;
-use skep_volume_backup::{Backup, CA, DROPPED_KEPT_DAYS, PASSWORD, Part, Repository};
+use skep_client::{Context, format::Table, live, writes::request_id};
+use skep_deploy::{
+    backups::{self, schedule_id},
+    volume::restore::download,
+};
+use skep_volume_backup::{Backup, CA, PASSWORD, Part, Repository};
 use tempfile::NamedTempFile;
 
 use crate::passphrase::PassphraseArgs;
@@ -88,7 +91,10 @@ struct Source {
 pub(crate) async fn run(args: BackupArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
     match args.action {
         Action::Ls(args) => list(&args.source.open(ctx).await?.1, args.output)?,
-        Action::Now { schedule, take_over } => now(ctx, &schedule, take_over).await?,
+        Action::Now { schedule, take_over } => ctx.print(&backups::summary(
+            ctx,
+            &backups::request(ctx, &schedule, take_over).await?,
+        )?)?,
         Action::Cancel { schedule } => cancel(ctx, &schedule).await?,
         Action::Restore(args) => return restore::run(&args, ctx).await,
     }
@@ -99,34 +105,14 @@ impl Source {
     /// The repository, and the backups in it, oldest first.
     async fn open(&self, ctx: &Context) -> anyhow::Result<(Repository, Vec<Backup>)> {
         let repository = match (&self.schedule, &self.repository) {
-            (Some(name), _) => {
-                let spec = live::get_as::<BackupSchedule>(ctx, &schedule_id(name))
-                    .await?
-                    .spec;
-                let secret = live::get_as::<Secret>(
-                    ctx,
-                    &ResourceId::new(Kind::Secret, "kube-system", &spec.secret_name),
-                )
-                .await?;
-                ensure!(
-                    !spec.has_directory() || Path::new(&spec.repository).is_dir(),
-                    "this machine has no directory {}: run the command on the server that makes the backups",
-                    spec.repository
-                );
-                Repository::new(&spec.repository, |key| secret.text(key))?
-            }
+            (Some(name), _) => return backups::open(ctx, name).await,
             (None, location) => repository_at(
                 location.as_deref().unwrap_or_default(),
                 self.cacert.as_deref(),
                 &self.passphrase,
             )?,
         };
-        let mut backups = repository.open().await?;
-        backups.retain(|backup| {
-            self.schedule
-                .as_ref()
-                .is_none_or(|name| *name == backup.label.schedule)
-        });
+        let backups = repository.open().await?;
         Ok((repository, backups))
     }
 }
@@ -227,70 +213,4 @@ async fn cancel(ctx: &Context, name: &str) -> anyhow::Result<()> {
             "backup {backup} was made before it could be cancelled\n"
         )),
     }
-}
-
-async fn now(ctx: &Context, name: &str, takes_over: bool) -> anyhow::Result<()> {
-    let id = schedule_id(name);
-    let mut shown = String::new();
-    let mut request = request_id();
-    let mut annotations = json!({BackupSchedule::REQUEST: request});
-    if takes_over {
-        annotations[BackupSchedule::FOLLOWS] = json!(request);
-    }
-    live::merge(ctx, &id, "", json!({"metadata": {"annotations": annotations}})).await?;
-    let attempt = live::follow(ctx, &id, async |document| {
-        let schedule: BackupSchedule =
-            live::typed(document.cloned().context("the schedule was deleted meanwhile")?)?;
-        // A later request replaces one whose backup has not begun.
-        if schedule
-            .status
-            .last_attempt
-            .as_ref()
-            .is_none_or(|last| last.request != request)
-        {
-            schedule.request().clone_into(&mut request);
-        }
-        let status = schedule.status;
-        let step = match status.stalled_since {
-            Some(since) => format!(
-                "{}: no data has moved since {since}; `skep backup cancel {name}` ends it",
-                status.progress
-            ),
-            None => status.progress,
-        };
-        if step != shown && !step.is_empty() {
-            ctx.note(&step);
-        }
-        shown = step;
-        Ok(status.last_attempt.filter(|last| last.request == request))
-    })
-    .await?;
-    report(ctx, &attempt)
-}
-
-fn report(ctx: &Context, attempt: &BackupAttempt) -> anyhow::Result<()> {
-    for line in &attempt.left_out {
-        ctx.warn(format_args!("not saved: {line}"));
-    }
-    if !attempt.dropped.is_empty() {
-        ctx.warn(format_args!("it covers less than the good backup before it, which stays until it is {DROPPED_KEPT_DAYS} days old: {}", attempt.dropped.join(", ")));
-    }
-    let more = [(attempt.paths, "paths"), (attempt.images, "images")]
-        .into_iter()
-        .filter(|(count, _)| *count > 0);
-    let more = String::from_iter(more.map(|(count, noun)| format!(", {count} {noun}")));
-    match (&attempt.backup[..], &attempt.error[..]) {
-        ("", error) => bail!("no backup was made: {error}"),
-        (backup, "") => output::write(&format!(
-            "backup {backup} made and checked: {} claims{more}; {} were read, of which {} are new\n",
-            attempt.claims,
-            skep_client::format::size(attempt.bytes.unsigned_abs()),
-            skep_client::format::size(attempt.new_bytes.min(attempt.bytes).unsigned_abs())
-        )),
-        (backup, error) => bail!("backup {backup} was made, but: {error}"),
-    }
-}
-
-fn schedule_id(name: &str) -> ResourceId {
-    ResourceId::new(Kind::BackupSchedule, "", name)
 }

@@ -1,5 +1,6 @@
 //! The days after a stack's first deployment: Compose's commands, and images that move.
 
+mod data;
 mod images;
 mod sequences;
 

@@ -60,6 +60,8 @@ const STEPS: &[&str] = &[
     "c config -q; c config --services | sort; c config --profiles; c --profile tools config --services | sort",
     "c down >&2; c ps -q; c down >&2; c up --wait >&2",
     "c down -v >&2; c up --wait >&2",
+    "echo @=% >>.env; c up -d >&2; c exec -T @ sh -c 'echo $SETTING'",
+    "c --profile tools up --wait >&2; running tool; c stop >&2; c start >&2; c --profile tools stop tool >&2; c restart >&2",
 ];
 
 const FUNCTIONS: &str = r#"
@@ -83,16 +85,65 @@ fn a_long_sequence_goes_as_under_compose() {
     compare(&mut SeededRng::new("daily commands", 2), 2 * STEPS.len());
 }
 
+/// A database that loads its rows at the start and is slow to save them, a set-up service and a wiki under profiles.
+const SECOND_MONTH: &str = r#"x-service: &service {image: $IMAGE, init: true}
+volumes: {rows: {}, pages: {}}
+services:
+  redis:
+    <<: *service
+    entrypoint: [sh, -c, 'cat /rows/dump >/memory; trap "sleep 3; cp /memory /rows/dump; exit" TERM; touch /up; while :; do sleep 0.1; done']
+    restart: always
+    volumes: ['rows:/rows', './out:/out']
+  seed: {<<: *service, entrypoint: [sh, -c, 'echo seeded >>/out/seed'], profiles: [setup], volumes: ['./out:/out']}
+  wiki: {<<: *service, entrypoint: [sleep, 1d], profiles: [wiki], volumes: ['pages:/pages']}
+"#;
+
+/// Each with its output under Compose.
+const SECOND_MONTH_STEPS: &[(&str, &str)] = &[
+    ("cp /mnt/compose.yaml .; c --profile setup --profile wiki up -d >&2; loaded redis; until [ -s out/seed ]; do sleep 0.1; done
+      c exec -T redis sh -c 'echo orders >/memory'; c exec -T wiki sh -c 'echo text >/pages/one'", ""),
+    ("sed -i s/redis:/cache:/ compose.yaml; c up -d --remove-orphans >&2; loaded cache; c exec -T cache cat /memory", "orders\n"),
+    ("c restart >&2; c stop >&2; c start >&2; loaded cache; cat out/seed; c exec -T wiki cat /pages/one", "seeded\ntext\n"),
+    ("c down -v >&2; c exec -T wiki cat /pages/one; c up -d >&2; loaded cache; c exec -T cache cat /memory", "text\n"),
+    ("sed -i s/cache:/store:/ compose.yaml; c down >&2; c ps --services | grep cache; c down --remove-orphans >&2; c ps --services | grep -v seed", "cache\nwiki\n"),
+    ("echo \"services: {typo: {image: $IMAGE, entrypoint: [slep]}}\" >typo.yaml; c -p $NAME-typo -f typo.yaml up -d >&2 || echo failed", "failed\n"),
+    ("port=$((8000 + ${#NAME})); for name in old new; do
+        echo \"services: {web: {image: $IMAGE, init: true, ports: ['$port:80'], entrypoint: [sh, -c, 'echo $name >index.html; exec busybox httpd -f']}}\" >$name.yaml
+      done
+      of() { name=$1; shift; c -p $NAME-$name -f $name.yaml \"$@\" >&2; }
+      of old up -d; of new up -d || echo taken; of old stop; of new up -d --force-recreate
+      until curl -sf -m 2 127.0.0.1:$port; do sleep 0.2; done; of old start || echo taken", "taken\nnew\ntaken\n"),
+];
+
+#[test]
+fn renames_profiles_and_shared_ports_go_as_under_compose() {
+    let site = with_compose(SECOND_MONTH);
+    let loaded = "loaded() { until c exec -T $1 busybox test -e /up; do sleep 0.1; done; }\n";
+    for (commands, output) in SECOND_MONTH_STEPS {
+        let (ours, theirs) = both(&site, &format!("{loaded}{commands}"));
+        let errors = || site.query(1, "tail -n 20 *.errors").stdout;
+        assert_eq!(
+            theirs,
+            format!("{output}exit 0\n"),
+            "Compose: {commands}\n{}",
+            errors()
+        );
+        assert_eq!(ours, theirs, "{commands}\n{}", errors());
+    }
+}
+
+fn with_compose(file: &str) -> Site {
+    let site = founded();
+    let program = in_repository("target/compose/bin/docker-compose");
+    fs::copy(program, site.shared("compose")).expect("it is installed");
+    fs::write(site.shared("compose.yaml"), file).expect("a writable directory");
+    site
+}
+
 /// No step is repeated before all have been drawn.
 fn compare(rng: &mut SeededRng, count: usize) {
-    let site = founded();
+    let site = with_compose(FILE);
     serve_registry(&site, 1);
-    fs::copy(
-        in_repository("target/compose/bin/docker-compose"),
-        site.shared("compose"),
-    )
-    .expect("it is installed");
-    fs::write(site.shared("compose.yaml"), FILE).expect("a writable directory");
     let first = step(&site, "cp /mnt/compose.yaml .; PUBLISH c up --wait >&2", 0);
     assert!(first.contains("web runs\ndb build 0 setting 0"), "{first}");
     let mut left = Vec::new();

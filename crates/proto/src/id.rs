@@ -4,9 +4,8 @@ use std::fmt;
 
 use serde_json::Value;
 use skep_api::Kind;
-use skep_proto::ObjectRef;
 
-use crate::Header;
+use crate::{Header, ObjectRef};
 
 /// Identifies an object; displayed as `deployment.apps/web`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

@@ -1,16 +1,19 @@
-//! The order of manifests by Argo CD's sync waves and hooks, and by Helm's hooks as Argo CD maps them. Pure.
+//! The order of manifests by Argo CD's sync waves and hooks, and by Helm's hooks as Argo CD maps them.
 
 use std::{collections::BTreeMap, fmt};
 
 use serde_json::Value;
 use skep_api::{Application, Kind, Object, ObjectKey, Resource};
-use skep_client::Header;
-use skep_image_registry::digest_of;
+use skep_proto::Header;
 
-pub(crate) const ARGO_HOOK: &str = "argocd.argoproj.io/hook";
-pub(crate) const ARGO_OPTIONS: &str = "argocd.argoproj.io/sync-options";
-pub(crate) const ARGO_WAVE: &str = "argocd.argoproj.io/sync-wave";
-pub(crate) const HELM_HOOK: &str = "helm.sh/hook";
+/// Argo CD's annotation for the phases of a hook.
+pub const ARGO_HOOK: &str = "argocd.argoproj.io/hook";
+/// Argo CD's annotation for options.
+pub const ARGO_OPTIONS: &str = "argocd.argoproj.io/sync-options";
+/// Argo CD's annotation for the number of a wave.
+pub const ARGO_WAVE: &str = "argocd.argoproj.io/sync-wave";
+/// Helm's annotation for the events of a hook.
+pub const HELM_HOOK: &str = "helm.sh/hook";
 
 /// The values of the two hook annotations that are part of a release.
 const EVENTS: [(Phase, &[&str]); 4] = [
@@ -24,10 +27,14 @@ const EVENTS: [(Phase, &[&str]); 4] = [
 const PREFIX_CHARS_MAX: usize = 55;
 const SUFFIX_CHARS: usize = 8;
 
+/// The parts of a release, in their order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Phase {
+pub enum Phase {
+    /// Before the ordinary objects.
     PreSync,
+    /// With them.
     Sync,
+    /// Once they are healthy.
     PostSync,
     /// Only after a failure.
     SyncFail,
@@ -35,31 +42,36 @@ pub(crate) enum Phase {
 
 /// The objects of one wave are applied together, and are healthy before the next wave begins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Wave {
+pub struct Wave {
+    /// Orders before the number.
     pub phase: Phase,
+    /// May be negative.
     pub number: i64,
 }
 
 /// The annotations of a hook.
 #[derive(Debug)]
-pub(crate) struct Hook {
+pub struct Hook {
     phases: Vec<Phase>,
     /// True for a Job or a Pod, whose end is awaited.
     pub runs: bool,
+    /// True if the object of an earlier release is deleted first.
     pub is_recreated: bool,
+    /// True if a release that succeeds deletes it.
     pub is_deleted_on_success: bool,
+    /// True if a release that fails deletes it.
     pub is_deleted_on_failure: bool,
 }
 
 impl Wave {
     /// That of manifests without annotations, and of charts.
-    pub(crate) const DEFAULT: Self = Self {
+    pub const DEFAULT: Self = Self {
         phase: Phase::Sync,
         number: 0,
     };
 
     /// The waves of a manifest, in order. Only a hook can have more than one.
-    pub(crate) fn all_of(manifest: &Value) -> Vec<Self> {
+    pub fn all_of(manifest: &Value) -> Vec<Self> {
         let stated = |key| Header::of(manifest).annotation(key)?.parse::<i64>().ok();
         let number = stated(ARGO_WAVE)
             .or_else(|| stated("helm.sh/hook-weight"))
@@ -68,11 +80,13 @@ impl Wave {
         phases.into_iter().map(|phase| Self { phase, number }).collect()
     }
 
-    pub(crate) fn first_of(manifest: &Value) -> Self {
+    /// The earliest wave of a manifest.
+    pub fn first_of(manifest: &Value) -> Self {
         Self::all_of(manifest)[0]
     }
 
-    pub(crate) fn has(self, manifest: &Value) -> bool {
+    /// True if the manifest is applied in this wave.
+    pub fn has(self, manifest: &Value) -> bool {
         Self::all_of(manifest).contains(&self)
     }
 }
@@ -88,7 +102,7 @@ impl fmt::Display for Wave {
 
 impl Hook {
     /// `None` for an ordinary object, and for a hook that is no part of a release.
-    pub(crate) fn of(manifest: &Value) -> Option<Self> {
+    pub fn of(manifest: &Value) -> Option<Self> {
         let (_, stated) = hook_annotation(manifest)?;
         let events = EVENTS
             .iter()
@@ -122,42 +136,42 @@ impl Hook {
 }
 
 /// True for a hook that a successful release does not leave behind.
-pub(crate) fn is_temporary(manifest: &Value) -> bool {
+pub fn is_temporary(manifest: &Value) -> bool {
     Hook::of(manifest).is_some_and(|hook| hook.is_temporary())
 }
 
 /// True for a hook that only a new release applies: it has no drift, and is not restored.
-pub(crate) fn is_applied_once(manifest: &Value) -> bool {
+pub fn is_applied_once(manifest: &Value) -> bool {
     Hook::of(manifest).is_some_and(|hook| hook.runs || hook.is_temporary())
 }
 
 /// True for a hook, and for an object outside the default wave.
-pub(crate) fn is_ordered(manifest: &Value) -> bool {
+pub fn is_ordered(manifest: &Value) -> bool {
     Hook::of(manifest).is_some() || Wave::first_of(manifest) != Wave::DEFAULT
 }
 
 /// True for a custom object which says that an earlier wave may define its kind.
-pub(crate) fn skips_dry_run(manifest: &Value) -> bool {
+pub fn skips_dry_run(manifest: &Value) -> bool {
     let options = Header::of(manifest).annotation(ARGO_OPTIONS);
     options.is_some_and(|options| lists(options, "SkipDryRunOnMissingResource=true"))
         && !Object::kind_of(manifest).is_ok_and(|kind| !kind.is_custom() && is_of(manifest, kind))
 }
 
 /// Names a hook that has only `generateName`. The name follows from the manifest, so that it can be listed before the object exists,
-/// and a resumed release finds the object.
-pub(crate) fn generate_name(manifest: &mut Value) {
+/// and a resumed release finds the object. `digest` gives SHA-256 in hexadecimal.
+pub fn generate_name(manifest: &mut Value, digest: fn(&[u8]) -> String) {
     if let Some(prefix) = manifest["metadata"]["generateName"].as_str()
         && Header::of(manifest).name().is_empty()
         && Hook::of(manifest).is_some()
     {
         let mut name = String::from_iter(prefix.chars().take(PREFIX_CHARS_MAX));
-        name += &digest_of(manifest.to_string().as_bytes()).hex()[..SUFFIX_CHARS];
+        name += &digest(manifest.to_string().as_bytes())[..SUFFIX_CHARS];
         manifest["metadata"]["name"] = name.into();
     }
 }
 
 /// For each application, the length of its longest chain of dependencies among these. A cycle ends at their number.
-pub(crate) fn dependency_depths(apps: &[Application]) -> BTreeMap<ObjectKey, usize> {
+pub fn dependency_depths(apps: &[Application]) -> BTreeMap<ObjectKey, usize> {
     let mut depths = BTreeMap::from_iter(apps.iter().map(|app| (app.key(), 0)));
     for _ in apps {
         let depth = |app: &Application| {
@@ -174,7 +188,7 @@ pub(crate) fn dependency_depths(apps: &[Application]) -> BTreeMap<ObjectKey, usi
 }
 
 /// The key and the value. Argo CD's own annotation goes before Helm's.
-pub(crate) fn hook_annotation(object: &Value) -> Option<(&'static str, &str)> {
+pub fn hook_annotation(object: &Value) -> Option<(&'static str, &str)> {
     [ARGO_HOOK, HELM_HOOK].into_iter().find_map(|key| {
         let events = Header::of(object).annotation(key)?;
         (!events.is_empty()).then_some((key, events))
@@ -182,11 +196,12 @@ pub(crate) fn hook_annotation(object: &Value) -> Option<(&'static str, &str)> {
 }
 
 /// True if a list with commas has the word.
-pub(crate) fn lists(list: &str, word: &str) -> bool {
+pub fn lists(list: &str, word: &str) -> bool {
     list.split(',').any(|item| item.trim().eq_ignore_ascii_case(word))
 }
 
-pub(crate) fn is_of(manifest: &Value, kind: Kind) -> bool {
+/// True if the manifest has this kind and its group.
+pub fn is_of(manifest: &Value, kind: Kind) -> bool {
     let header = Header::of(manifest);
     header.kind() == kind.as_str() && header.group() == kind.group()
 }
@@ -226,7 +241,9 @@ mod tests {
         let name = |phase: &str| {
             let mut hook =
                 json!({"metadata": {"generateName": "a".repeat(70), "annotations": {ARGO_HOOK: phase}}});
-            generate_name(&mut hook);
+            generate_name(&mut hook, |bytes| {
+                format!("{:016x}", skep_api::hash::fnv(&[bytes]))
+            });
             Header::of(&hook).name().to_owned()
         };
         assert_eq!(name("PreSync"), name("PreSync"));

@@ -50,8 +50,6 @@ pub async fn plan(ctx: &Context, node: &ResourceId, options: &Options) -> anyhow
     for warning in &choice.warnings {
         ctx.warn(warning);
     }
-    let consequence = "the pods of that data wait for this node; `skep volume move` takes a claim elsewhere";
-    crate::volume::warn_of_sole_copies(ctx, &node.name, consequence).await;
     Ok(choice.pods)
 }
 
