@@ -10,7 +10,7 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-from common import output
+from common import ROOT, output
 from nextest import ONE_BUILD, OPERATOR, Workspace
 
 TEST_PROGRAMS_MAX = 95
@@ -26,6 +26,23 @@ SMALL_TYPES = {
     # Only its head: the decoder of its body is never inlined. With another deserializer than api's, all kinds show here.
     "Object",
 }
+
+# Text where a type belongs, in the code of these crates: the pattern, and the count that only goes down.
+UNTYPED = {
+    "errors that are a String": ("*", r"Result<.*, String>", 734),
+    "JSON paths": ("deploy", r'[\w)\]]\["|\.pointer(_mut)?\(', 383),
+    "JSON paths of plans and pulls": ("deploy-p*", r'[\w)\]]\["|\.pointer(_mut)?\(', 87),
+    "searches in messages": ("*", r"(message|problem|to_string\(\))\)?\s*\.(contains|starts_with|ends_with)\(", 37),
+}
+
+
+def check_untyped() -> Iterator[str]:
+    for name, (crates, pattern, count_max) in UNTYPED.items():
+        files = [file for file in ROOT.glob(f"crates/{crates}/src/**/*.rs") if "tests" not in str(file.relative_to(ROOT))]
+        count = sum(len(re.findall(pattern, file.read_text().split("#[cfg(test)]\nmod tests {")[0])) for file in files)
+        print(f"{name}: {count} of {count_max}")
+        if count > count_max:
+            yield f"{name}: {count} in crates/{crates}, more than {count_max}: use a type"
 
 
 def decoded_types(library: str) -> set[str]:
@@ -74,5 +91,5 @@ def check_features() -> Iterator[str]:
 
 
 if __name__ == "__main__":
-    faults = [*check_test_programs(), *check_features(), *check_program()]
+    faults = [*check_untyped(), *check_test_programs(), *check_features(), *check_program()]
     sys.exit("\n".join(f"scripts/budgets.py: {fault}" for fault in faults) or 0)
