@@ -52,6 +52,7 @@ export function planTable({ steps, notes }) {
 /** @param {Step} step */
 function row({ action, subject, wave, restarts, data, erases, reason, awaits, details }) {
   const [text, tone] = ACTIONS[action];
+  const ends = action === "stop" || action === "delete";
   const lines = [wave, awaits ? KEPT[awaits] : reason, ...details.map(detail)].filter((line) => line !== undefined);
   return [
     [subject, lines.map((line) => h("small", {}, prose(line)))],
@@ -59,7 +60,7 @@ function row({ action, subject, wave, restarts, data, erases, reason, awaits, de
     restarts.join(", "),
     [
       erases.map((lost) => h("div", {}, badge({ text: `erases ${lost}`, tone: "bad" }))),
-      data.map((place) => h("div", {}, place)),
+      data.map((place) => h("div", {}, muted(ends ? "has used " : "uses "), place)),
     ],
   ];
 }

@@ -112,7 +112,7 @@ async function edits(page, { name, directory, url }) {
   await editText(page, "compose.yaml", (text) => text.replace("./empty:", "./data:").replace(" world", " shop"));
   await editText(page, ".env", () => "WORD=welcome\n");
   await activate(page, "button", "Show the plan");
-  assert.match(await plan(page), /service web\s+changed\s+web\s+volume rows.*\+WORD=welcome/s);
+  assert.match(await plan(page), /service web\s+changed\s+web\s+uses volume rows.*\+WORD=welcome/s);
   await inspectOnce(page, "plan");
   await answers(url, "hello world one");
   await activate(page, "button", "Deploy");

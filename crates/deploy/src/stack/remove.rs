@@ -198,9 +198,9 @@ async fn name_forbidden(ctx: &Context, stack: &str, own: &[Item]) -> anyhow::Res
         }
         let listed = inventory::list(ctx, &[kind], "", &inventory::selector(stack)).await;
         if errors::if_permitted(listed)?.is_none() {
-            ctx.print(&format!(
-                "{id} kept: an administrator's `skep stack rm --volumes {stack}` removes it\n"
-            ))?;
+            return ctx.print(&format!(
+                "the settings of the volumes are kept: an administrator's `skep stack rm --volumes {stack}` removes them\n"
+            ));
         }
     }
     Ok(())

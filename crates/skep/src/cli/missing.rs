@@ -88,7 +88,6 @@ mod tests {
             explain(&error, line.split(' ').nth(1))
         };
         assert!(hint_for("skep proxy").unwrap().contains("kubectl proxy"));
-        assert!(hint_for("skep stack rollback").unwrap().contains("app rollback"));
         assert_eq!(hint_for("skep gte pods"), None);
         assert_eq!(hint_for("skep rollout proxy"), None);
     }

@@ -120,16 +120,9 @@ fn a_dry_run_of_stack_rm_names_the_data_and_deletes_nothing() {
         cluster.ok("get deploy,sts,svc,pvc,applications.skep.io -n shop -o custom-columns=UID:.metadata.uid,END:.metadata.deletionTimestamp")
     };
     let before = objects();
-    assert!(
-        cluster
-            .ok("stack rm shop --dry-run")
-            .contains("persistentvolumeclaim/data kept")
-    );
+    assert!(cluster.ok("stack rm shop --dry-run").contains("volume data kept"));
     let plan = cluster.ok("stack rm shop --delete-claims --dry-run");
-    assert!(
-        plan.contains("persistentvolumeclaim/data deleted with its data"),
-        "{plan}"
-    );
+    assert!(plan.contains("volume data deleted with its data"), "{plan}");
     cluster.ok("app rm shop -n shop --volumes --dry-run");
     cluster.fails("stack rm absent --dry-run");
     assert_eq!(objects(), before);
@@ -244,7 +237,11 @@ fn a_command_of_compose_without_the_word_stack_leads_to_the_one_with_it() {
         ("up --no-start", "use `pull` and `build`"),
         ("rm web", "removes a whole stack"),
         ("restart deployment/web", "`skep rollout restart`"),
-        ("rollback shop", "`skep app rollback NAME`"),
+        (
+            "rollback shop",
+            "`skep stack rollback shop`; otherwise `skep app rollback`",
+        ),
+        ("restore", "`skep stack restore`; otherwise `skep backup restore`"),
     ] {
         let error = cluster.fails(line);
         assert!(error.contains(advice), "{line}: {error}");
@@ -262,7 +259,6 @@ fn other_mistakes_lead_neither_to_stacks_nor_to_reset() {
         "get nothing",
         "wait",
         "restrat",
-        "restore",
     ] {
         let error = cluster.fails(line);
         assert!(
@@ -301,10 +297,7 @@ fn a_user_of_one_namespace_leaves_the_classes_of_a_stack_to_the_administrator() 
     let diff = cluster.ok("app diff shop -n shop");
     assert!(!diff.contains("is deleted"), "{diff}");
     let removed = cluster.ok("stack rm shop --volumes --as dev");
-    assert!(
-        removed.contains("shop.data kept: an administrator's"),
-        "{removed}"
-    );
+    assert!(removed.contains("kept: an administrator's"), "{removed}");
     cluster.ok("stack rm shop --volumes");
     cluster.fails("get storageclass shop.data");
 }
