@@ -368,6 +368,7 @@ fn write_words(
     };
     match why {
         Rejection::OtherNode { wanted } => write!(f, "{who} {is} not {wanted}, the node it names"),
+        Rejection::NotItsNode { wanted } => write!(f, "{who} {is} not {wanted}"),
         Rejection::Cordoned => write!(f, "{who} {is} cordoned"),
         Rejection::NotReady => write!(f, "{who} {is} not ready"),
         Rejection::Label { wanted } => write!(f, "{who} {lacks} the label {wanted}"),

@@ -43,6 +43,11 @@ pub enum Rejection {
         /// The port, such as `80/TCP`.
         port: String,
     },
+    /// Its affinity is the name of another node.
+    NotItsNode {
+        /// That node.
+        wanted: String,
+    },
     /// The pod's required node affinity does not select the node.
     NodeAffinity {
         /// The required affinity, as `disk in (nvme,ssd) and gen>6`.
@@ -200,9 +205,15 @@ impl Tables {
             Obstacle::Label(key, value) => Rejection::Label {
                 wanted: format!("{key}={value}"),
             },
-            Obstacle::NodeAffinity => Rejection::NodeAffinity {
-                wanted: self.node_sets.rows[template.node_set].demands.affinity_words(),
-            },
+            Obstacle::NodeAffinity => {
+                let demands = &self.node_sets.rows[template.node_set].demands;
+                match demands.only_node() {
+                    Some(name) => Rejection::NotItsNode { wanted: name.clone() },
+                    None => Rejection::NodeAffinity {
+                        wanted: demands.affinity_words(),
+                    },
+                }
+            }
             Obstacle::Taint(key, value, effect) => Rejection::Taint {
                 taint: taint_text(key, value, effect),
             },

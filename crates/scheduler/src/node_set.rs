@@ -108,6 +108,19 @@ impl Demands {
         self.condition(node).is_none() && self.taints(node).is_none()
     }
 
+    /// The node, if the required affinity is nothing but its name, as for a pod whose data is there.
+    pub(crate) fn only_node(&self) -> Option<&String> {
+        let required = self.required.as_ref()?;
+        let name = required
+            .node_selector_terms
+            .first()?
+            .match_fields
+            .first()?
+            .values
+            .first()?;
+        (*required == NodeSelector::of_names(vec![name.clone()])).then_some(name)
+    }
+
     /// The required affinity in selector syntax, shortened if it is long.
     pub(crate) fn affinity_words(&self) -> String {
         let terms = self

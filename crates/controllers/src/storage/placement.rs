@@ -7,6 +7,7 @@ use skep_admission::owners::is_garbage;
 use skep_api::{
     AccessMode, Kind, Node, NodeSelector, ObjectKey, PersistentVolume, PersistentVolumeClaim, Pod,
     PreemptionPolicy, Resource, Volume, VolumeMode,
+    marks::{STACK, STAYS_WITH},
 };
 use skep_state::{Change, State};
 
@@ -166,7 +167,18 @@ impl<'a> Restriction<'a> {
             let why = format!("claim {name} has a current copy on node {}", nodes.join(" and "));
             self.only(&nodes, why);
         } else if let Some(home) = volume.home() {
-            self.only(&[home], format!("the data of claim {name} is on node {home}"));
+            let pod = &self.pod.metadata;
+            let why = match pod
+                .labels
+                .get(STACK)
+                .filter(|_| pod.annotations.contains_key(STAYS_WITH))
+            {
+                Some(stack) => format!(
+                    "its data is on node {home}: `skep stack move {stack} --node NAME` takes it elsewhere"
+                ),
+                None => format!("the data of claim {name} is on node {home}"),
+            };
+            self.only(&[home], why);
         } else if volume.spec.node_affinity.is_some() {
             let why = || {
                 format!(
@@ -250,7 +262,9 @@ impl<'a> Restriction<'a> {
         self.nodes
             .get_or_insert_with(|| nodes.collect())
             .retain(|node| names.contains(&node.metadata.name.as_str()));
-        self.reasons.push(why);
+        if !self.reasons.contains(&why) {
+            self.reasons.push(why);
+        }
     }
 
     /// Leaves the nodes that pass; the first failure is the reason.

@@ -28,7 +28,7 @@ fn a_volume_follows_its_first_pod_and_later_pods_follow_the_volume() {
         pod preset: b
         pod second: a
         pod shared: a
-        pod third: 0/2 nodes fit: 1 is cordoned, 1 does not match its node affinity (metadata.name=a); the data of claim shared is on node a
+        pod third: 0/2 nodes fit: 1 is cordoned, 1 is not a; the data of claim shared is on node a
     "#]]);
 }
 
