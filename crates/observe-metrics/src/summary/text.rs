@@ -69,7 +69,10 @@ impl Display for Summary {
             let volumes = groups(&self.sole_copies, |node, count| format!("{count} on {node}"));
             writeln!(f, "  Volumes that the loss of their node takes along: {volumes}")?;
             if self.backups.is_empty() {
-                writeln!(f, "Backups: NONE of that data; see `skep explain backupschedule`")?;
+                writeln!(
+                    f,
+                    "Backups: NONE of that data; `skep stack backup --nightly DIRECTORY` sets them up, or see `skep explain backupschedule`"
+                )?;
             }
         }
         for backups in &self.backups {

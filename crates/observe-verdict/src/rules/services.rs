@@ -123,7 +123,8 @@ fn application(findings: &mut Findings, app: &Application) {
 }
 
 fn load_balancer(findings: &mut Findings, service: &Service) {
-    if let Some(condition) = failing(&service.status.conditions, Exposure::CONDITION) {
+    let closed = failing(&service.status.conditions, Exposure::CONDITION);
+    if let Some(condition) = closed.filter(|condition| condition.reason != Exposure::STOPPED) {
         let problem = format!("Service {}: {}", service.key(), condition.message);
         let finding = findings.add(
             Code::AddressMissing,
