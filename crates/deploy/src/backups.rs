@@ -6,10 +6,11 @@ use anyhow::{Context as _, bail, ensure};
 use serde_json::json;
 use skep_api::{BackupAttempt, BackupSchedule, Kind, Secret};
 use skep_client::{
-    Context, ResourceId, live, reads,
+    Context, ResourceId, errors, live, reads,
     writes::{self, request_id, write_options},
 };
-use skep_proto::Validation;
+use skep_grpc::members_client::MembersClient;
+use skep_proto::{InfoRequest, ListMembersRequest, Validation};
 pub use skep_volume_backup::PASSWORD;
 use skep_volume_backup::{Backup, DROPPED_KEPT_DAYS, Repository};
 
@@ -37,7 +38,9 @@ pub async fn set_up_nightly(
         "the directory of the backups is `{directory}`: write its whole path, which begins with /"
     );
     let all = live::list_as::<BackupSchedule>(ctx, "", "").await?;
+    let server = own_server(ctx).await?;
     if let Some(known) = all.iter().find(|one| one.spec.repository == directory) {
+        assign(ctx, known, &server).await?;
         return Ok(known.metadata.name.clone());
     }
     if let Some(other) = all.iter().find(|one| one.metadata.name == NIGHTLY) {
@@ -62,13 +65,61 @@ pub async fn set_up_nightly(
         writes::create(ctx, document, options()).await?;
     }
     let kind = Kind::BackupSchedule;
-    let spec = json!({"schedule": "0 3 * * *", "repository": directory, "secretName": secret.name});
+    let spec = json!({"schedule": "0 3 * * *", "repository": directory, "secretName": secret.name, "server": server});
     let document = json!({"apiVersion": kind.api_version(), "kind": kind.as_str(), "metadata": {"name": NIGHTLY}, "spec": spec});
     writes::create(ctx, document, options()).await?;
     ctx.print(&format!(
         "all stacks are backed up to {directory} at 3:00; keep the password away from this machine, as nobody can read them without it\n"
     ))?;
     Ok(NIGHTLY.to_owned())
+}
+
+/// Before further servers join the only one: names it in each schedule with a directory, which they would make ambiguous.
+///
+/// # Errors
+/// If the server fails. A user who may not change schedules changes none.
+pub async fn keep_on_server(ctx: &Context, server: &str) -> anyhow::Result<()> {
+    let all = errors::if_permitted(live::list_as::<BackupSchedule>(ctx, "", "").await)?;
+    for schedule in all.iter().flatten() {
+        errors::if_permitted(assign(ctx, schedule, server).await)?;
+    }
+    Ok(())
+}
+
+/// Names the server of a directory, unless the schedule has one.
+async fn assign(ctx: &Context, schedule: &BackupSchedule, server: &str) -> anyhow::Result<()> {
+    let BackupSchedule { metadata, spec, .. } = schedule;
+    if spec.has_directory() && spec.server.is_empty() && !server.is_empty() {
+        live::merge(
+            ctx,
+            &schedule_id(&metadata.name),
+            "",
+            json!({"spec": {"server": server}}),
+        )
+        .await?;
+        ctx.note(format_args!(
+            "the backups in {} are made by server {server}",
+            spec.repository
+        ));
+    }
+    Ok(())
+}
+
+/// The server that answers; empty if it is the only one, so that its schedules survive a recovery under another name.
+async fn own_server(ctx: &Context) -> anyhow::Result<String> {
+    let id = ctx
+        .client()
+        .await?
+        .info(InfoRequest {})
+        .await?
+        .into_inner()
+        .server_id;
+    let listed = MembersClient::new(ctx.connection().await?)
+        .list(ListMembersRequest {})
+        .await?;
+    let members = listed.into_inner().members;
+    let own = members.iter().find(|member| member.id == id && members.len() > 1);
+    Ok(own.map(|member| member.name.clone()).unwrap_or_default())
 }
 
 /// A schedule's repository, and its backups there, oldest first. Runs `restic` on this machine.
@@ -83,8 +134,13 @@ pub async fn open(ctx: &Context, name: &str) -> anyhow::Result<(Repository, Vec<
     let secret = live::get_as::<Secret>(ctx, &id).await?;
     ensure!(
         !spec.has_directory() || Path::new(&spec.repository).is_dir(),
-        "this machine has no directory {}: run the command on the server that makes the backups",
-        spec.repository
+        "this machine has no directory {}: run the command on the server that makes the backups{}",
+        spec.repository,
+        if spec.server.is_empty() {
+            String::new()
+        } else {
+            format!(", {}", spec.server)
+        }
     );
     let repository = Repository::new(&spec.repository, |key| secret.text(key))?;
     let mut backups = repository.open().await?;

@@ -316,6 +316,8 @@ marks! {
     MOUNT_PATH = "skep.io/mount-path", Annotation, CLAIM, Path, Author, [Servers, Commands];
     /// The volume's name in the engine; only the class's value counts. A volume that exists is used, and never erased.
     DOCKER_VOLUME = "skep.io/docker-volume", Annotation, &["StorageClass", "PersistentVolumeClaim"], Name, Author, [Servers, Commands];
+    /// It has no data unless a pod mounts it, and only marks the node of a stack's services.
+    HOME = "skep.io/home", Annotation, CLAIM, Flag, Author, [Servers, Commands];
     /// The name that the Compose file gives the volume.
     COMPOSE_VOLUME = "skep.io/compose-volume", Annotation, CLAIM, Name, Author, [Commands];
     /// The project's directory that the stack mounts, as `NODE:PATH`.

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::json;
 use skep_api::{
+    marks::HOME,
     stack::{anonymous_claim, member_name},
     well_known::SELECTED_NODE,
 };
@@ -148,7 +149,7 @@ impl Converter<'_> {
             .any(|location| !matches!(location, DataLocation::Claim(_) | DataLocation::PerNode(_)));
         let node = known.or(site.node.as_deref().filter(|_| has_path && !is_placed));
         match site.claims.get(&name).map(|home| home.node.as_deref()) {
-            None => self.local_claim(at, &name, json!({SELECTED_NODE: node})),
+            None => self.local_claim(at, &name, json!({SELECTED_NODE: node, HOME: "true"})),
             Some(Some(home)) if known.is_some_and(|known| known != home) => {
                 let message = format!(
                     "its data has been on node {home}: deploy there; or move the data, remove the stack, and delete the claim {name}"

@@ -10,6 +10,7 @@ use std::collections::BTreeSet;
 
 use skep_api::{
     Kind, NetworkPolicy, Service,
+    marks::HOME,
     stack::{SERVICE, is_home_volume},
 };
 
@@ -66,8 +67,18 @@ pub fn is_used_by(item: &Item, workload: &Item) -> bool {
     }
 }
 
-/// True for the empty claim that only keeps one of these workloads on the node of its paths.
+/// True for an empty claim that only marks a node, also that of a service which is gone.
 pub fn is_home<'a>(claim: &Item, workloads: impl IntoIterator<Item = &'a Item>) -> bool {
+    let users = Vec::from_iter(
+        workloads
+            .into_iter()
+            .filter(|workload| workload.mentions(&claim.id.name)),
+    );
+    users.is_empty() && claim.annotation(HOME).is_some() || is_home_of(claim, users)
+}
+
+/// True for the empty claim that only keeps one of these workloads on the node of its paths.
+fn is_home_of<'a>(claim: &Item, workloads: impl IntoIterator<Item = &'a Item>) -> bool {
     let mut templates = workloads.into_iter().filter_map(Item::template);
     claim.id.kind == Kind::PersistentVolumeClaim
         && templates.any(|template| {

@@ -7,7 +7,7 @@ use skep_api::{
     marks::SHARED_PATHS, stack::STAYS_WITH,
 };
 
-use super::is_home;
+use super::{is_home, is_home_of};
 use crate::Item;
 
 /// The data that is not on the node yet.
@@ -70,7 +70,7 @@ impl Relocation {
             if claim.spec.class().is_empty() || is_dockers && has_options {
                 return Err(Unmovable(item.id.name.clone()));
             }
-            let tied = objects.iter().filter(|workload| is_home(item, [*workload]));
+            let tied = objects.iter().filter(|workload| is_home_of(item, [*workload]));
             paths.extend(tied.flat_map(own_paths).map(|path| (from.to_owned(), path)));
             relocation.claims.push(MovedClaim {
                 name: item.id.name.clone(),

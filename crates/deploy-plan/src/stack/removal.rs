@@ -5,7 +5,7 @@ use skep_api::{
     stack::{DOCKER_VOLUME, MOUNT_PATH, SERVICE},
 };
 
-use super::{CONTENT, NETWORK, WORKLOADS, is_home, is_used_by, words};
+use super::{CONTENT, NETWORK, WORKLOADS, is_home, is_home_of, is_used_by, words};
 use crate::{Action, Consent, Item, Live, Options, Plan, Stage, Step};
 
 /// `live` has the stack's objects, its one-off pods, and the PersistentVolumes of its claims.
@@ -42,7 +42,7 @@ pub(crate) fn plan(stack: &str, live: &Live, options: &Options) -> Plan {
         let anonymous_of = claim.annotation(MOUNT_PATH).and(claim.label(SERVICE));
         named.is_none_or(|named| named.contains(&claim.id.name))
             || anonymous_of.is_some_and(|service| !options.scope.untouched.contains(service))
-            || is_home(claim, ended.iter().copied())
+            || is_home_of(claim, ended.iter().copied())
     };
     let (erased, spared): (Vec<&Item>, Vec<&Item>) =
         claims.partition(|claim| options.pruning.delete_claims && is_allowed(claim) && is_free(claim));

@@ -47,7 +47,7 @@ fn consequences(step: &Step) -> String {
     }
     if !step.data.is_empty() && !matches!(step.action, Action::Keep | Action::Unchanged) {
         let verb = if step.action == Action::Stop {
-            "leaves"
+            "wrote to"
         } else {
             "writes to"
         };

@@ -55,7 +55,7 @@ fn a_renamed_service_starts_only_after_the_old_one_has_ended() {
     check(
         &plan.unwrap(),
         &expect![[r#"
-        service redis deleted; leaves volume store
+        service redis deleted; wrote to volume store
         volume store unchanged
         port 80 of cache created
         service cache created; writes to volume store
@@ -204,7 +204,7 @@ fn down_erases_only_the_volumes_that_no_other_profile_has() {
     check(
         &plan,
         &expect![[r#"
-        service web deleted; leaves volume both, volume cache
+        service web deleted; wrote to volume both, volume cache
         service wiki kept: its profile is not enabled, or the files do not have it
         volume cache deleted with its data
         volume both kept: `skep stack rm --volumes shop` erases it

@@ -49,12 +49,38 @@ fn saved(app: &Application) -> BTreeMap<i32, Saved> {
 /// Advice for a rollback to this release, if a backup has its data.
 pub(super) fn advice(app: &Application, number: i32) -> Option<String> {
     let Saved { backup, .. } = saved(app).remove(&number)?;
-    let command = app
-        .command("rollback")
-        .replacen(" -n ", &format!(" {number} --with-data -n "), 1);
+    let command = command(app, number);
     Some(format!(
         "Backup {backup} has the data of release {number}: {command} reverts to it."
     ))
+}
+
+fn is_stack(app: &Application) -> bool {
+    app.spec
+        .releases
+        .last()
+        .is_some_and(|last| last.method == ReleaseMethod::Stack)
+}
+
+/// The rollback with data to this release.
+fn command(app: &Application, number: i32) -> String {
+    let (name, namespace) = (&app.metadata.name, &app.metadata.namespace);
+    if is_stack(app) {
+        format!("`skep stack rollback {namespace} {number} --with-data`")
+    } else {
+        format!("`skep app rollback {name} {number} --with-data -n {namespace}`")
+    }
+}
+
+/// The remedy where no backup has the data of a release.
+fn without_backup(app: &Application) -> String {
+    match saved(app).last_key_value() {
+        Some((number, _)) => format!("{} takes the last release that has one", command(app, *number)),
+        None if is_stack(app) => {
+            "after `skep stack backup --before-changes`, each change has one made".to_owned()
+        }
+        None => format!("with the annotation {BACKUP_BEFORE_RELEASE}=SCHEDULE, each release has one made"),
+    }
 }
 
 impl Record<'_> {
@@ -81,7 +107,7 @@ impl Record<'_> {
             anyhow::Ok(attempt.backup)
         };
         let backup = made.await.with_context(|| {
-            format!("nothing was changed, as the annotation {BACKUP_BEFORE_RELEASE} asks for a backup by the schedule {schedule} first")
+            format!("nothing was changed, as a backup by the schedule {schedule} has to come first (the annotation {BACKUP_BEFORE_RELEASE} asks for that)")
         })?;
         let schedule = schedule.clone();
         all.insert(deployed.number, Saved { schedule, backup });
@@ -106,7 +132,10 @@ impl SavedData {
     ) -> anyhow::Result<Self> {
         let number = release.number;
         let Saved { schedule, backup } = saved(app).remove(&number).with_context(|| {
-            format!("no backup was made after release {number}: with the annotation {BACKUP_BEFORE_RELEASE}=SCHEDULE, the next release has one made")
+            format!(
+                "no backup was made after release {number}: {}",
+                without_backup(app)
+            )
         })?;
         let (repository, backups) = backups::open(ctx, &schedule).await?;
         let backup = backups.into_iter().find(|one| one.label.name == backup).with_context(|| {

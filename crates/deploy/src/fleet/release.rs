@@ -87,8 +87,13 @@ impl Release {
         let installation = tokio::time::timeout(options.timeout, planning)
             .await
             .map_err(|_| anyhow!("no answer within {}", duration::human(options.timeout)))??;
-        let changes = summary(&installation.plan);
-        Box::pin(installation.execute()).await.map(|()| changes)
+        let plan = installation.plan.clone();
+        Box::pin(installation.execute()).await?;
+        let dropped = plan.steps.iter().filter(|step| step.written().is_none());
+        for line in dropped.filter_map(|step| plan.vocabulary.done(step, step.action)) {
+            ctx.note(line);
+        }
+        Ok(summary(&plan))
     }
 }
 

@@ -158,6 +158,7 @@ pub async fn hand_back(ctx: &Context, stack: &str, project: &str) -> anyhow::Res
     docker::run(&["version"])
         .await
         .with_context(|| format!("stack {stack} stays: run this where Compose is to run"))?;
+    way_back::check_is_here(ctx, stack, &claims, project).await?;
     for undo in &record {
         undo.check().await.with_context(|| {
             format!("stack {stack} stays: run this where it was adopted; or remove it without --hand-back, and start the project as before")

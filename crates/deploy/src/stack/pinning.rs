@@ -345,6 +345,36 @@ pub(super) async fn restore_images(
     Ok(())
 }
 
+/// Makes sure that a node has the pinned images of a stack, or others with their tags, before the stack stops for a move.
+pub(super) async fn provide_on(deployed: &Services<'_>, node: &str, dry_run: bool) -> anyhow::Result<()> {
+    let tags = Tags {
+        deployed,
+        local_node: None,
+        secrets: Vec::new(),
+    };
+    for service in &deployed.all {
+        let image = service.image();
+        let by_digest = service.pin().and_then(|pin| pin.reference());
+        let name = by_digest.map_or_else(|| image.clone(), |reference| reference.familiar());
+        let mut has = false;
+        for name in [&name, &image] {
+            has = has || tags.query(name, ImageLookup::Present, node).await?.is_some();
+        }
+        let advice = format!("run `skep image push {image}` where the image is");
+        if !has && dry_run {
+            deployed.ctx.note(format_args!(
+                "node {node} has to pull {image}; if no registry has it, {advice}"
+            ));
+        } else if !has {
+            let pulled = tags.query(&name, ImageLookup::Pull, node).await;
+            pulled.with_context(|| {
+                format!("nothing was changed, as node {node} cannot get the image {image}: {advice}")
+            })?;
+        }
+    }
+    Ok(())
+}
+
 async fn obtain(tags: &Tags<'_>, pin: &ImagePin, dry_run: bool) -> anyhow::Result<()> {
     let by_digest = pin.reference().map(|reference| reference.familiar());
     for name in [&pin.id]

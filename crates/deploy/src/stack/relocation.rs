@@ -6,6 +6,7 @@ use anyhow::{Context as _, ensure};
 use serde_json::json;
 use skep_api::{
     Kind, StorageDriver,
+    marks::ADOPTED,
     stack::{DIRECTORY, DOCKER_VOLUME, STACK},
 };
 use skep_client::{
@@ -18,6 +19,7 @@ use skep_proto::{ExistingFiles, Validation, VolumeContent};
 use super::{
     Services,
     inventory::{self, WORKLOADS},
+    pinning::provide_on,
     run_state::is_stopped,
 };
 use crate::{
@@ -78,6 +80,7 @@ pub async fn relocate(ctx: &Context, stack: &str, options: &MoveOptions) -> anyh
         .iter()
         .filter(|service| !is_stopped(&service.workload) && !service.has_completed());
     let running = Vec::from_iter(running.map(|service| service.name().to_owned()));
+    provide_on(&services, node, options.dry_run).await?;
     if options.dry_run {
         return moving.print_plan(&running, &paths, &relocation);
     }
@@ -134,7 +137,7 @@ impl Move<'_> {
             let is_taken = matches!(there, VolumeContent::Files | VolumeContent::Special);
             ensure!(
                 !is_taken || existing != ExistingFiles::Refuse,
-                "node {node} has files at {path} already, and nothing was changed: --replace sets them aside, and --keep-existing goes on with them"
+                "node {node} has files at {path} already, and nothing was changed: --replace sets them aside, as after an interrupted move, and --keep-existing goes on with them"
             );
             if !is_taken || existing == ExistingFiles::SetAside {
                 due.push((from.clone(), path.clone()));
@@ -200,10 +203,10 @@ impl Move<'_> {
             self.at(from, path).copy_to(ctx, node, options.existing).await?;
             ctx.print(&format!("{path} copied from {from} to {node}\n"))?;
         }
-        if let Some((_, directory)) = self.directory().await? {
-            let patch = json!({"metadata": {"annotations": {DIRECTORY: format!("{node}:{directory}")}}});
-            live::merge(ctx, &self.namespace(), "", patch).await?;
-        }
+        // The containers that an adoption has stopped would start on the old data.
+        let directory = self.directory().await?.map(|(_, path)| format!("{node}:{path}"));
+        let patch = json!({"metadata": {"annotations": {DIRECTORY: directory, ADOPTED: null}}});
+        live::merge(ctx, &self.namespace(), "", patch).await?;
         let target = Target {
             node: Some(node.clone()),
             ..Target::default()

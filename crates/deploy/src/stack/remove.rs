@@ -141,6 +141,8 @@ fn plan_of(stack: &str, live: &Live, how: &RemoveOptions) -> anyhow::Result<Plan
             "Compose does not see the volumes that skep has created: `skep stack rm --hand-back {stack}` copies them for it"
         ));
     }
+    notes.sort();
+    notes.dedup();
     plan.notes.extend(notes.into_iter().map(Note::Text));
     Ok(plan)
 }

@@ -136,6 +136,17 @@ impl<'a> Services<'a> {
         self.awaited_by(&service.workload)
     }
 
+    /// Those of them that have to be healthy or complete.
+    pub(super) fn healthy_dependencies(&self, service: &Service) -> Vec<&Service> {
+        let template = service.workload.template().into_iter();
+        let gates = template.flat_map(|template| &template.spec.scheduling_gates);
+        gates
+            .filter_map(|gate| StartCondition::of_gate(&gate.name))
+            .filter(|(condition, _)| *condition != StartCondition::Started)
+            .filter_map(|(_, name)| self.find(name))
+            .collect()
+    }
+
     pub(super) fn awaited_by(&self, workload: &Item) -> Vec<&Service> {
         workload
             .template()

@@ -57,11 +57,19 @@ pub(super) async fn until(
         let services = of_workloads(&all, wanted)?;
         let unstarted = services.iter().filter(|service| service.start() != Start::Done);
         let awaited = Vec::from_iter(unstarted.flat_map(|service| all.dependencies(service)));
+        let required = Vec::from_iter(
+            services
+                .iter()
+                .flat_map(|service| all.healthy_dependencies(service)),
+        );
         let mut waiting = Vec::new();
         for service in services {
             let (phase, line) = progress(service);
             let is_done = match goal {
                 Goal::Healthy => watch.is_healthy(service, phase, &line)?,
+                Goal::Started if contains(&required, service) => {
+                    watch.has_started(service, true, phase, &line)? && phase == Phase::Up
+                }
                 Goal::Started => watch.has_started(service, contains(&awaited, service), phase, &line)?,
             };
             let is_shown = goal == Goal::Healthy || !is_done && start.elapsed() > SILENCE;
@@ -116,7 +124,7 @@ impl Watch<'_> {
             && let Some(pod) = self.unready.longer_than(*deadline, service)
         {
             bail!(
-                "{name} is unhealthy: it has failed its health check for {}, and goes on running\n  see `skep describe pod {pod} -n {stack}`",
+                "{name} is unhealthy: it has failed its health check for {}, and goes on running\n  see `skep stack logs {stack} {name}`, and for the check `skep describe pod {pod} -n {stack}`",
                 duration::human(*deadline)
             );
         }

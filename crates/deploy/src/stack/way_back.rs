@@ -4,14 +4,19 @@ use std::process::Stdio;
 
 use anyhow::{Context as _, ensure};
 use futures::TryStreamExt;
-use skep_api::{ClaimPhase, Kind, PersistentVolumeClaim, marks::COMPOSE_VOLUME, stack::DOCKER_VOLUME};
-use skep_client::{Context, stream::PodStream};
+use skep_api::{
+    ClaimPhase, Kind, PersistentVolumeClaim,
+    marks::COMPOSE_VOLUME,
+    stack::{DIRECTORY, DOCKER_VOLUME},
+};
+use skep_client::{Context, Header, ResourceId, reads, stream::PodStream};
 use skep_proto::{ArchiveForm, VolumeOperation, VolumeStart, exec_input::Input};
 use tokio::{io::AsyncWriteExt, process::Command};
 
 use super::{
     docker,
     inventory::{self, Item, WORKLOADS},
+    local_node::{is_this_machine, visible_nodes},
 };
 use crate::volume;
 
@@ -28,7 +33,7 @@ pub(super) async fn own_claims(ctx: &Context, stack: &str) -> anyhow::Result<Vec
         let is_local = item
             .get::<PersistentVolumeClaim>()
             .is_some_and(|claim| claim.status.phase == ClaimPhase::Bound && !claim.spec.class().is_empty());
-        // A removed stack has no workloads that would name their homes.
+        // A home of 1.0.0 has no mark, and a removed stack no workload that would name it.
         let is_home = skep_deploy_plan::stack::is_home(item, &workloads)
             || item.id.name.ends_with("-home") && item.annotation(COMPOSE_VOLUME).is_none();
         is_local && !is_home && item.annotation(DOCKER_VOLUME).is_none()
@@ -36,10 +41,51 @@ pub(super) async fn own_claims(ctx: &Context, stack: &str) -> anyhow::Result<Vec
     Ok(claims)
 }
 
+/// Fails if Compose would start here on other data than the stack has, as after a move.
+pub(super) async fn check_is_here(
+    ctx: &Context,
+    stack: &str,
+    claims: &[Item],
+    project: &str,
+) -> anyhow::Result<()> {
+    let here = visible_nodes(ctx).await?.into_iter().find(is_this_machine);
+    let here = here.map(|node| node.metadata.name);
+    let namespace = reads::find(ctx, &ResourceId::new(Kind::Namespace, "", stack))
+        .await?
+        .unwrap_or_default();
+    if let Some((node, path)) = Header::of(&namespace)
+        .annotation(DIRECTORY)
+        .and_then(|text| text.split_once(':'))
+    {
+        ensure!(
+            here.is_none_or(|here| here == node),
+            "stack {stack} stays: its data is in {path} on node {node}, so run this there"
+        );
+    }
+    // Once the stack is removed, a volume may be the copy of an earlier attempt.
+    let is_deployed = !inventory::of_stack(ctx, &WORKLOADS, stack).await?.is_empty();
+    for claim in claims.iter().filter(|_| is_deployed) {
+        let name = volume_name(claim, project);
+        ensure!(
+            docker::run(&["volume", "inspect", "--", &name]).await.is_err(),
+            "stack {stack} stays: the Docker volume {name} has other data than its volume {}; if that is outdated, remove it with the containers that have it",
+            claim.id.name
+        );
+    }
+    Ok(())
+}
+
+fn volume_name(claim: &Item, project: &str) -> String {
+    format!(
+        "{project}_{}",
+        claim.annotation(COMPOSE_VOLUME).unwrap_or(&claim.id.name)
+    )
+}
+
 /// Copies a claim into the volume `PROJECT_NAME` of the local engine, unless that exists.
 pub(super) async fn copy(ctx: &Context, claim: &Item, project: &str) -> anyhow::Result<()> {
     let key = claim.annotation(COMPOSE_VOLUME);
-    let name = format!("{project}_{}", key.unwrap_or(&claim.id.name));
+    let name = volume_name(claim, project);
     let own = &claim.id.name;
     // The container is there only while its volume is incomplete.
     let container = format!("skep-hand-back-{name}");

@@ -61,6 +61,9 @@ pub(crate) async fn run(args: InviteArgs, ctx: &Context) -> anyhow::Result<ExitC
         Role::Server if voters == 1 => (JoinRole::Server, 2),
         Role::Server | Role::Witness => (JoinRole::Server, 1),
     };
+    if let ([only], JoinRole::Server) = (&members[..], role) {
+        skep_deploy::backups::keep_on_server(ctx, &only.name).await?;
+    }
     let request = CreateTokenRequest {
         role: role.into(),
         lifetime_seconds: args.lifetime.as_secs(),

@@ -127,7 +127,11 @@ fn a_dry_run_of_stack_rm_names_the_data_and_deletes_nothing() {
     cluster.fails("stack rm absent --dry-run");
     assert_eq!(objects(), before);
     let done = cluster.ok("stack rm shop --delete-claims --timeout 1m");
-    assert_eq!(done, plan.replace(" with its data", "").replace(" (dry run)", ""));
+    let remarks = ["; wrote to volume data", " with its data", " (dry run)"];
+    assert_eq!(
+        done,
+        remarks.iter().fold(plan, |text, remark| text.replace(remark, ""))
+    );
     assert!(list(&cluster, "volume ls -A").is_empty());
 }
 

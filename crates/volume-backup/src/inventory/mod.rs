@@ -12,6 +12,7 @@ use skep_api::{
     Kind, Object, ObjectKey, ObjectMeta, PersistentVolume, PersistentVolumeClaim, Pod,
     PodSecurityConfiguration, PodSecurityConfigurationSpec, PodSpec, Resource, SecurityLevel,
     host_paths::is_within,
+    marks::HOME,
     stack::{DIRECTORY, STAYS_WITH, is_home_volume},
 };
 
@@ -99,7 +100,7 @@ impl<'a> Inventory<'a> {
                 Claim {
                     object,
                     volume,
-                    is_home: false,
+                    is_home: object.metadata.annotations.contains_key(HOME),
                 },
             );
         }

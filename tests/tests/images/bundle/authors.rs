@@ -249,7 +249,14 @@ fn a_chart_of_a_stored_release_reads_only_what_its_author_may() {
     workstation.install_as_ann("notes-1");
     workstation.install_as_ann("notes-2");
     workstation.ok("skep app rollback notes 1 -n team; skep app rollback notes 2 -n team; skep create configmap go -n team");
-    workstation.refuses("skep app rollback notes 1 -n team", r#"User "ann" cannot get"#);
+    // Helm's own rollback renders nothing. Without its revisions, the chart is rendered again.
+    workstation.prints(
+        "skep app rollback notes -n team; skep get configmap a -n team -o jsonpath='={.data.key}='",
+        &["=="],
+    );
+    workstation
+        .ok("skep app rollback notes -n team; skep delete secrets -n team -l owner=helm,status=superseded");
+    workstation.refuses("skep app rollback notes -n team", r#"User "ann" cannot get"#);
     workstation.prints(
         "skep get configmap a -n team -o jsonpath='={.data.key}='",
         &["=2="],

@@ -136,8 +136,9 @@ metadata: {name: {{ $when }}-{{ $.Chart.Version }}, labels: {is: hook}, annotati
             workstation.ok(&format!(
                 "skep bundle create --chart chart --no-programs -o shop-{version}.bundle"
             ));
+            let verb = if version == 1 { "install" } else { "upgrade" };
             compare(
-                "upgrade --install shop chart",
+                &format!("{verb} shop chart"),
                 &format!("bundle install shop-{version}.bundle"),
             );
         }

@@ -121,7 +121,11 @@ fn warn_of_other_data(ctx: &Context, backups: &[Backup], chosen: &Backup, option
     for other in series() {
         let is_missed =
             |source: &&Source| options.covers(source) && other.is_complete_for(source.namespace());
-        for source in other.beyond(chosen).filter(is_missed) {
+        for source in other
+            .beyond(chosen)
+            .filter(is_missed)
+            .filter(|source| !has_moved(source, chosen))
+        {
             if named.len() < SHOWN_MAX && named.insert(source) {
                 ctx.warn(format_args!(
                     "this backup has no files of {source}; the last one with some is {}",
@@ -130,4 +134,16 @@ fn warn_of_other_data(ctx: &Context, backups: &[Backup], chosen: &Backup, option
             }
         }
     }
+}
+
+/// True for a path whose files the backup has from another node.
+fn has_moved(source: &Source, backup: &Backup) -> bool {
+    backup.sources().any(|saved| match (source, saved) {
+        (Source::Path(old), Source::Path(new)) => {
+            (&old.namespace, &old.path) == (&new.namespace, &new.path)
+                && old.node != new.node
+                && backup.has_files(saved) != Some(false)
+        }
+        _ => false,
+    })
 }

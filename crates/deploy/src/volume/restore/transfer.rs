@@ -168,7 +168,7 @@ async fn release(restore: Restore<'_>, step: &Step<'_>, planned: Option<&Value>)
     let pods = unbind(ctx, claim).await?;
     if step.action == Action::Replace {
         ctx.print(&format!(
-            "volume {old} of claim {key} is released; its data is kept\n"
+            "volume {old} of claim {key} is released; its data is kept until `skep delete pv {old}`\n"
         ))?;
     }
     Ok(pods)

@@ -10,11 +10,11 @@ use crate::site::{founded, join};
 fn one_command_moves_a_stack_with_its_paths_and_volumes() {
     let mut site = founded();
     site.ok(1, r"mkdir shop; cd shop; echo size=1 >app.conf; echo WORD=hello >.env
-docker volume create shop_adopted; docker run --rm --network none -v shop_adopted:/v --entrypoint sh $IMAGE -c 'echo three >/v/rows'
+docker commit $(docker create $IMAGE) localhost/db:1; docker volume create shop_adopted; docker run --rm --network none -v shop_adopted:/v --entrypoint sh $IMAGE -c 'echo three >/v/rows'
 cat >compose.yaml <<END
 services:
   db:
-    {image: $IMAGE, entrypoint: [sleep, 1d], init: true, restart: always, environment: [WORD],
+    {image: 'localhost/db:1', entrypoint: [sleep, 1d], init: true, restart: always, environment: [WORD],
      volumes: ['./data:/data', 'own:/own', 'adopted:/adopted', './app.conf:/app.conf']}
 volumes: {own: {}, adopted: {}}
 END
@@ -24,6 +24,14 @@ skep stack up -d; skep stack exec db sh -c 'echo one >/data/rows; echo two >/own
         &site.ok(1, "skep drain m1 --ignore-daemonsets --dry-run 2>&1"),
         "skep stack move shop --node",
     );
+
+    site.ok(1, "skep drain m1 --ignore-daemonsets");
+    let waiting = site.until(1, "skep stack ps shop | grep 'skep stack move shop'");
+    assert!(
+        !waiting.contains("affinity") && !waiting.contains("claim"),
+        "{waiting}"
+    );
+    site.ok(1, "skep uncordon m1");
 
     site.ok(2, "mkdir -p shop/data; echo other >shop/data/rows");
     let refused = site.run(1, "skep stack move shop --node m2");
@@ -35,7 +43,13 @@ skep stack up -d; skep stack exec db sh -c 'echo one >/data/rows; echo two >/own
         &site.ok(1, "skep stack move shop --node m2 --replace --dry-run"),
         "volume adopted copied to m2 (dry run)",
     );
-    site.ok(1, "skep stack move shop --node m2 --replace");
+    let refused = site.run(1, "skep stack move shop --node m2 --replace");
+    assert_contains(&refused.stderr, "cannot get the image localhost/db:1");
+    site.until(1, "skep stack exec shop db true");
+    site.ok(
+        1,
+        "skep image push localhost/db:1; skep stack move shop --node m2 --replace",
+    );
 
     let read = "skep stack exec shop db sh -c 'cat /data/rows /own/rows /adopted/rows /app.conf; echo $WORD'";
     let rows = "one\ntwo\nthree\nsize=1\nhello\n";
@@ -54,6 +68,44 @@ skep stack up -d; skep stack exec db sh -c 'echo one >/data/rows; echo two >/own
     site.ok(1, "cd shop; WORD=later skep stack up -d; skep stack rollback");
     assert_eq!(site.ok(1, read), rows);
     assert_contains(&site.ok(1, "skep stack ps shop"), " m2 ");
+
+    let refused = site.run(1, "cd shop; skep stack rm --hand-back shop");
+    assert_contains(&refused.stderr, "on node m2, so run this there");
+    assert_eq!(site.ok(1, read), rows);
+}
+
+#[test]
+fn nightly_backups_go_on_when_servers_join() {
+    let mut site = founded();
+    site.ok(1, r"mkdir shop backup; cd shop; cat >compose.yaml <<END
+services: {db: {image: $IMAGE, entrypoint: [sleep, 1d], init: true, restart: always, ports: ['8080:80'], volumes: ['./a:/a']},
+  old: {image: $IMAGE, entrypoint: [sleep, 1d], init: true, volumes: ['./b:/b']}}
+END
+skep stack up -d; sed -i 's/^  old:.*/}/' compose.yaml; skep stack up -d --remove-orphans
+echo $RESTIC_PASSWORD | skep stack backup --nightly ../backup");
+    assert!(join(&mut site, 1, 2, "server"));
+    // The home of the removed service is no data.
+    assert_contains(&site.ok(1, "skep stack backup shop"), "0 claims, 1 paths");
+    site.ok(1, "skep stack stop shop");
+    site.until(1, "skep get service -n shop db-published -o yaml | grep Stopped");
+    let status = site.run(1, "skep status").stdout;
+    assert!(!status.contains("AddressMissing"), "{status}");
+}
+
+#[test]
+fn up_fails_while_a_dependency_is_unhealthy() {
+    let site = founded();
+    site.ok(1, r"mkdir shop; cd shop; cat >compose.yaml <<'END'
+services:
+  db: {image: $IMAGE, entrypoint: [sleep, 1d], init: true, healthcheck: {test: $CHECK, interval: 1s, retries: 2}}
+  web: {image: $IMAGE, entrypoint: [sleep, 1d], init: true, depends_on: {db: {condition: service_healthy}}}
+END
+CHECK='exit 0' skep stack up -d");
+    let failed = site.run(1, "cd shop; CHECK='exit 1' skep stack up -d");
+    assert!(
+        failed.code == 1 && failed.stderr.contains("db is unhealthy"),
+        "{failed:?}"
+    );
 }
 
 #[test]
