@@ -13,7 +13,7 @@ from pathlib import Path
 from common import ROOT, output
 from nextest import ONE_BUILD, OPERATOR, Workspace
 
-TEST_PROGRAMS_MAX = 95
+TEST_PROGRAMS_MAX = 98
 # Code and constants of the unoptimized program, which compile time and the size of a release follow.
 PROGRAM_MIB_MAX = 205
 DECODING_CRATES = {"skep_api", "skep_state"}

@@ -7,7 +7,7 @@ use skep_api::{Application, ApplicationObject, ApplicationSpec, Kind, duration};
 use skep_proto::{Header, ResourceId};
 
 use crate::{
-    Action, Consent, Detail, Item, Needs, Pruning, Stage, Step, Target,
+    Action, Consent, Detail, Item, Needs, Plan, Stage, Step, Target, Vocabulary,
     account::{account_name, binding_name},
     cascade::{Cascade, Losses},
     entry, marks,
@@ -49,6 +49,17 @@ pub enum Fate {
     Keep(String),
     /// It is gone, or somebody else needs it.
     Forget,
+}
+
+/// The limits on pruning.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Pruning {
+    /// Nothing.
+    pub is_off: bool,
+    /// Also claims, volumes, snapshots and namespaces, with their data.
+    pub delete_claims: bool,
+    /// Also CustomResourceDefinitions, with all their objects.
+    pub delete_definitions: bool,
 }
 
 /// The application that drops objects.
@@ -137,6 +148,19 @@ fn spare_containers(dropped: &mut [Dropped]) {
         if let Some(object) = protected.iter().find(is_inside) {
             one.fate = Fate::Keep(format!("it would take {object} along, which is kept"));
         }
+    }
+}
+
+impl Plan {
+    /// The plan of an application's removal, or of a pruning on its own. [`decide`] gives the input.
+    pub fn of_pruning(dropped: &[Dropped]) -> Self {
+        let mut plan = Self {
+            vocabulary: Vocabulary::Kubernetes,
+            ..Self::default()
+        };
+        let shown = dropped.iter().filter(|one| one.is_shown());
+        plan.in_turn(shown.map(|one| one.step(Stage::Cleanup)));
+        plan
     }
 }
 

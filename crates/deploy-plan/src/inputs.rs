@@ -5,7 +5,13 @@ use std::collections::{BTreeSet, HashMap};
 use skep_api::{ApplicationObject, Kind};
 use skep_proto::ResourceId;
 
-use crate::{Action, Detail, Item, cascade::Cascade, dropped::Dropped, stack::Scope, sync_order::Wave};
+use crate::{
+    Action, Detail, Item, Stage, Step,
+    cascade::Cascade,
+    dropped::{Dropped, Pruning},
+    stack::Scope,
+    sync_order::Wave,
+};
 
 /// The content of a release.
 #[derive(Clone, Debug, Default)]
@@ -135,17 +141,6 @@ pub enum Reuse {
     Repeat,
 }
 
-/// The limits on pruning.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Pruning {
-    /// Nothing.
-    pub is_off: bool,
-    /// Also claims, volumes, snapshots and namespaces, with their data.
-    pub delete_claims: bool,
-    /// Also CustomResourceDefinitions, with all their objects.
-    pub delete_definitions: bool,
-}
-
 impl Live {
     /// The objects by their ids.
     pub(crate) fn index(&self) -> HashMap<&ResourceId, &Item> {
@@ -171,5 +166,35 @@ impl Wanted {
         let of_objects = self.objects.iter().flat_map(|item| Wave::all_of(&item.object));
         let later = self.unresolved.iter().flat_map(|one| one.waves.iter().copied());
         of_objects.chain(later).chain([Wave::DEFAULT]).collect()
+    }
+}
+
+impl Step {
+    /// Writes a document over the old object, if there is one, as its trial predicts.
+    pub(crate) fn write(stage: Stage, new: &Item, old: Option<&Item>, live: &Live) -> Self {
+        let mut step = Self::of_document(stage, Action::Create, new, old);
+        let trial = live.trials.get(&new.id);
+        step.is_tried = trial.is_some();
+        match trial {
+            Some(Trial::Accepted {
+                action,
+                replaces_pods,
+                details,
+            }) => {
+                step.action = *action;
+                step.details.clone_from(details);
+                if *replaces_pods {
+                    step.restarts = new.container_names();
+                }
+            }
+            Some(Trial::Refused(why)) => return step.with(Action::Refused, why),
+            Some(Trial::Immutable) | None if old.is_some() => step.action = Action::Change,
+            Some(Trial::Immutable) | None => {}
+        }
+        if step.action == Action::Create && new.id.kind == Kind::Job {
+            step.action = Action::Run;
+            step.old = None;
+        }
+        step
     }
 }

@@ -15,7 +15,8 @@ use skep_api::{
 };
 use skep_proto::{Header, ResourceId};
 
-use crate::stack::WORKLOADS;
+/// The kinds that run the services of a stack.
+pub const WORKLOADS: [Kind; 4] = [Kind::Deployment, Kind::StatefulSet, Kind::DaemonSet, Kind::Job];
 
 /// The kinds beside workloads whose spec or status a plan reads.
 const DECODED: [Kind; 7] = [

@@ -19,7 +19,8 @@ mod uses;
 
 pub use self::{
     application::{has_run_as, predecessors, writes},
-    inputs::{ChartChange, FileCopy, Live, Options, Pruning, Record, Reuse, Trial, Unresolved, Wanted},
+    dropped::Pruning,
+    inputs::{ChartChange, FileCopy, Live, Options, Record, Reuse, Trial, Unresolved, Wanted},
     item::{Item, Parts, Undecodable, entry},
     report::{Report, ReportedStep},
     step::{Action, Consent, Detail, Note, Plan, Refusal, Stage, Step, Target, Vocabulary},

@@ -1,4 +1,4 @@
-//! [`Report`]: a plan as JSON, for `-o json` and the dashboard. It has no documents, so it shows no secret.
+//! A plan as text, and as a [`Report`] for `-o json` and the dashboard. That has no documents, so it shows no secret.
 
 use serde::Serialize;
 
@@ -38,6 +38,14 @@ pub struct ReportedStep<'a> {
 }
 
 impl Plan {
+    /// The plan for people.
+    pub fn text(&self) -> String {
+        match self.vocabulary {
+            Vocabulary::Compose => stack::words::text(self),
+            Vocabulary::Kubernetes => application::text::of(self),
+        }
+    }
+
     /// The plan without its documents.
     pub fn report(&self) -> Report<'_> {
         let lines = |is_warning: bool| {
@@ -73,6 +81,16 @@ impl Plan {
             awaits: step.awaits,
             details: &step.details,
             is_minor: step.is_minor,
+        }
+    }
+}
+
+impl Vocabulary {
+    /// The line for a step that has had the effect of this action; `None` if it needs none.
+    pub fn done(self, step: &Step, action: Action) -> Option<String> {
+        match self {
+            Self::Compose => (!step.is_minor).then(|| stack::words::line(step, action)),
+            Self::Kubernetes => application::text::done(step, action),
         }
     }
 }

@@ -6,7 +6,7 @@ use serde::Serialize;
 use skep_api::Kind;
 use skep_proto::ResourceId;
 
-use crate::{Data, Item, Live, Trial, application, dropped::Dropped, stack, sync_order::Wave};
+use crate::{Data, Item, sync_order::Wave};
 
 /// The steps of a release or a removal, in their order.
 #[derive(Clone, Debug, Default)]
@@ -216,17 +216,6 @@ pub enum Refusal {
 }
 
 impl Plan {
-    /// The plan of an application's removal, or of a pruning on its own. [`dropped::decide`](crate::dropped::decide) gives the input.
-    pub fn of_pruning(dropped: &[Dropped]) -> Self {
-        let mut plan = Self {
-            vocabulary: Vocabulary::Kubernetes,
-            ..Self::default()
-        };
-        let shown = dropped.iter().filter(|one| one.is_shown());
-        plan.in_turn(shown.map(|one| one.step(Stage::Cleanup)));
-        plan
-    }
-
     /// The steps of a stage.
     pub fn stage(&self, stage: Stage) -> impl Iterator<Item = &Step> {
         self.steps.iter().filter(move |step| step.stage == stage)
@@ -255,14 +244,6 @@ impl Plan {
         match self.steps.iter().find(|step| step.action == Action::Refused) {
             Some(step) => Err(Refusal::Server(step.reason.clone())),
             None => Ok(()),
-        }
-    }
-
-    /// The plan for people.
-    pub fn text(&self) -> String {
-        match self.vocabulary {
-            Vocabulary::Compose => stack::words::text(self),
-            Vocabulary::Kubernetes => application::text::of(self),
         }
     }
 
@@ -306,16 +287,6 @@ impl Plan {
     }
 }
 
-impl Vocabulary {
-    /// The line for a step that has had the effect of this action; `None` if it needs none.
-    pub fn done(self, step: &Step, action: Action) -> Option<String> {
-        match self {
-            Self::Compose => (!step.is_minor).then(|| stack::words::line(step, action)),
-            Self::Kubernetes => application::text::done(step, action),
-        }
-    }
-}
-
 impl Step {
     pub(crate) fn new(stage: Stage, action: Action, target: Target) -> Self {
         Self {
@@ -349,34 +320,6 @@ impl Step {
             data: Data::of(old),
             ..Self::new(stage, action, Target::Object(old.id.clone()))
         }
-    }
-
-    /// Writes a document over the old object, if there is one.
-    pub(crate) fn write(stage: Stage, new: &Item, old: Option<&Item>, live: &Live) -> Self {
-        let mut step = Self::of_document(stage, Action::Create, new, old);
-        let trial = live.trials.get(&new.id);
-        step.is_tried = trial.is_some();
-        match trial {
-            Some(Trial::Accepted {
-                action,
-                replaces_pods,
-                details,
-            }) => {
-                step.action = *action;
-                step.details.clone_from(details);
-                if *replaces_pods {
-                    step.restarts = new.container_names();
-                }
-            }
-            Some(Trial::Refused(why)) => return step.with(Action::Refused, why),
-            Some(Trial::Immutable) | None if old.is_some() => step.action = Action::Change,
-            Some(Trial::Immutable) | None => {}
-        }
-        if step.action == Action::Create && new.id.kind == Kind::Job {
-            step.action = Action::Run;
-            step.old = None;
-        }
-        step
     }
 
     /// Deletes the old object, and creates the new one.

@@ -15,9 +15,8 @@ use skep_api::{
 };
 
 use crate::Item;
+pub use crate::item::WORKLOADS;
 
-/// The kinds that run the services of a stack.
-pub const WORKLOADS: [Kind; 4] = [Kind::Deployment, Kind::StatefulSet, Kind::DaemonSet, Kind::Job];
 /// The kinds for names, ports and networks.
 pub const NETWORK: [Kind; 3] = [Kind::Service, Kind::NetworkPolicy, Kind::Ingress];
 /// The kinds for secrets, configs and copied files.

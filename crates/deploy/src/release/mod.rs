@@ -16,6 +16,7 @@ mod planning;
 mod readiness;
 mod session;
 mod snapshot;
+mod steps;
 mod values;
 mod waves;
 

@@ -4,11 +4,10 @@ use std::time::{Duration, Instant};
 
 use skep_api::Kind;
 use skep_client::{Context, ResourceId, errors, reads};
-use skep_deploy_plan::{Plan, Step, Vocabulary};
 use skep_image_registry::Error;
 
 use super::InstallOptions;
-use crate::{chart::helm::HelmError, execute::Executor};
+use crate::chart::helm::HelmError;
 
 const RETRY_DELAY: Duration = Duration::from_secs(2);
 
@@ -23,23 +22,6 @@ impl Session<'_> {
             return Ok(());
         }
         self.ctx.print(&format!("{}\n", text.trim_start()))
-    }
-
-    pub(crate) fn print_plan(&self, plan: &Plan) -> anyhow::Result<()> {
-        if self.options.quiet {
-            return Ok(());
-        }
-        crate::plan::print(self.ctx, plan)
-    }
-
-    /// Carries out steps of an application, and outlasts a lost connection.
-    pub(super) async fn run<'s>(&self, steps: impl IntoIterator<Item = &'s Step>) -> anyhow::Result<()> {
-        let print_line = |line: &str| self.print_line(line);
-        let executor = Executor {
-            session: Some(self),
-            ..Executor::new(self.ctx, Vocabulary::Kubernetes, &print_line)
-        };
-        executor.run(steps).await
     }
 
     /// Repeats an idempotent step while the cluster is unavailable, up to the timeout.
