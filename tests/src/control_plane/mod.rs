@@ -8,6 +8,10 @@ use std::{
     ffi::OsString,
     fs,
     net::TcpListener,
+    os::{
+        linux::net::SocketAddrExt,
+        unix::net::{SocketAddr, UnixListener},
+    },
     path::{Path, PathBuf},
     process::Command,
     sync::atomic::{AtomicU32, Ordering},
@@ -394,8 +398,14 @@ impl Drop for ControlPlane {
     }
 }
 
-/// A TCP port for this test alone.
+/// A TCP port for this test alone, also while its server restarts: the kernel gives none of these to others, and the tests respect
+/// each other's abstract socket, which lasts as long as its process.
 pub fn free_port() -> u16 {
-    let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
-    listener.local_addr().expect("its address").port()
+    let reserve = |port: &u16| {
+        let name = SocketAddr::from_abstract_name(format!("skep-test-port-{port}")).expect("it is short");
+        let lock = UnixListener::bind_addr(&name).map(std::mem::forget);
+        lock.is_ok() && TcpListener::bind(("0.0.0.0", *port)).is_ok()
+    };
+    let skipped = std::process::id() as usize % 4000;
+    (21_000..29_000).skip(skipped).find(reserve).expect("a free port")
 }
