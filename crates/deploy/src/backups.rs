@@ -4,11 +4,12 @@ use std::path::Path;
 
 use anyhow::{Context as _, bail, ensure};
 use serde_json::json;
-use skep_api::{BackupAttempt, BackupSchedule, Kind, Secret};
+use skep_api::{BackupAttempt, BackupSchedule, Kind, PersistentVolumeClaim, Secret, names};
 use skep_client::{
     Context, ResourceId, errors, live, reads,
     writes::{self, request_id, write_options},
 };
+pub use skep_deploy_plan::Vocabulary;
 use skep_grpc::members_client::MembersClient;
 use skep_proto::{InfoRequest, ListMembersRequest, Validation};
 pub use skep_volume_backup::PASSWORD;
@@ -27,7 +28,7 @@ pub fn schedule_id(name: &str) -> ResourceId {
 /// Creates a schedule for 3:00 and its Secret, and returns the schedule's name. It overwrites neither: the password opens earlier backups.
 ///
 /// # Errors
-/// If the nightly backup goes elsewhere, the password is empty, or the server refuses.
+/// If the nightly backup goes elsewhere or is suspended, the password is empty, or the server refuses.
 pub async fn set_up_nightly(
     ctx: &Context,
     directory: &str,
@@ -39,9 +40,18 @@ pub async fn set_up_nightly(
     );
     let all = live::list_as::<BackupSchedule>(ctx, "", "").await?;
     let server = own_server(ctx).await?;
-    if let Some(known) = all.iter().find(|one| one.spec.repository == directory) {
+    let real = |path: &str| Path::new(path).canonicalize().unwrap_or_else(|_| path.into());
+    if let Some(known) = all
+        .iter()
+        .find(|one| real(&one.spec.repository) == real(directory))
+    {
+        let name = &known.metadata.name;
+        ensure!(
+            !known.spec.suspend,
+            "the schedule {name} of {directory} is suspended, and makes no backup at night: remove `suspend` with `skep edit backupschedule {name}`"
+        );
         assign(ctx, known, &server).await?;
-        return Ok(known.metadata.name.clone());
+        return Ok(name.clone());
     }
     if let Some(other) = all.iter().find(|one| one.metadata.name == NIGHTLY) {
         bail!(
@@ -148,6 +158,25 @@ pub async fn open(ctx: &Context, name: &str) -> anyhow::Result<(Repository, Vec<
     Ok((repository, backups))
 }
 
+/// Before a backup that is made for the sake of one namespace.
+///
+/// # Errors
+/// If the schedule saves none of its data.
+pub async fn check_saves(ctx: &Context, name: &str, namespace: &str) -> anyhow::Result<()> {
+    let schedule = live::get_as::<BackupSchedule>(ctx, &schedule_id(name)).await?;
+    let claims = live::list_as::<PersistentVolumeClaim>(ctx, namespace, "").await?;
+    let field = if !names::is_selected(&schedule.spec.namespaces, namespace) {
+        "namespaces"
+    } else if !claims.is_empty() && !claims.iter().any(|claim| schedule.spec.covers(claim)) {
+        "claimSelector"
+    } else {
+        return Ok(());
+    };
+    bail!(
+        "the schedule {name} saves no data of {namespace}: change `{field}` with `skep edit backupschedule {name}`"
+    )
+}
+
 /// Has a backup made now, reports its steps, and returns its outcome.
 ///
 /// # Errors
@@ -194,7 +223,7 @@ pub async fn request(ctx: &Context, name: &str, takes_over: bool) -> anyhow::Res
 ///
 /// # Errors
 /// If it is not good.
-pub fn summary(ctx: &Context, attempt: &BackupAttempt) -> anyhow::Result<String> {
+pub fn summary(ctx: &Context, attempt: &BackupAttempt, words: Vocabulary) -> anyhow::Result<String> {
     for line in &attempt.left_out {
         ctx.warn(format_args!("not saved: {line}"));
     }
@@ -205,10 +234,14 @@ pub fn summary(ctx: &Context, attempt: &BackupAttempt) -> anyhow::Result<String>
         .into_iter()
         .filter(|(count, _)| *count > 0);
     let more = String::from_iter(more.map(|(count, noun)| format!(", {count} {noun}")));
+    let claims = match words {
+        Vocabulary::Compose => "volumes",
+        Vocabulary::Kubernetes => "claims",
+    };
     match (&attempt.backup[..], &attempt.error[..]) {
         ("", error) => bail!("no backup was made: {error}"),
         (backup, "") => Ok(format!(
-            "backup {backup} made and checked: {} claims{more}; {} were read, of which {} are new\n",
+            "backup {backup} made and checked: {} {claims}{more}; {} were read, of which {} are new\n",
             attempt.claims,
             skep_client::format::size(attempt.bytes.unsigned_abs()),
             skep_client::format::size(attempt.new_bytes.min(attempt.bytes).unsigned_abs())

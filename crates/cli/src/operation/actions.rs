@@ -62,7 +62,8 @@ pub(super) async fn run(ctx: &Context, action: &Action, directory: &Path) -> any
         Action::SetUpBackups { directory, password } => {
             let schedule = backups::set_up_nightly(ctx, directory, || Ok(password.clone())).await?;
             let attempt = backups::request(ctx, &schedule, false).await?;
-            ctx.print(&backups::summary(ctx, &attempt)?).map(done)
+            ctx.print(&backups::summary(ctx, &attempt, backups::Vocabulary::Kubernetes)?)
+                .map(done)
         }
         Action::Restore(request) => Ok(restore(request).into()),
     }

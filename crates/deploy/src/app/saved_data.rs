@@ -1,6 +1,6 @@
 //! The backup that an application can ask for before each release, and the rollback that brings that data back.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, ensure};
 use serde::{Deserialize, Serialize};
@@ -10,7 +10,7 @@ use skep_api::{
 };
 use skep_client::{Context, ResourceId, errors, reads};
 use skep_deploy_plan::{
-    Data, Item,
+    Data, Item, Vocabulary,
     stack::{WORKLOADS, run_state},
 };
 use skep_proto::ExistingFiles;
@@ -37,6 +37,7 @@ pub struct SavedData {
     repository: Repository,
     backup: Backup,
     sources: Vec<Source>,
+    is_stack: bool,
 }
 
 /// By the numbers of the releases. An annotation that cannot be read names none.
@@ -101,9 +102,22 @@ impl Record<'_> {
         }
         self.ctx
             .note(format_args!("backing up the data of release {}", deployed.number));
+        let words = if is_stack(app) {
+            Vocabulary::Compose
+        } else {
+            Vocabulary::Kubernetes
+        };
         let made = async {
+            // An application may keep its data in other namespaces than its own.
+            let with_claims = app.spec.objects.iter().filter(|object| {
+                object.is_of(Kind::PersistentVolumeClaim) || object.is_of(Kind::StatefulSet)
+            });
+            for namespace in BTreeSet::from_iter(with_claims.map(|object| &object.namespace)) {
+                backups::check_saves(self.ctx, schedule, namespace).await?;
+            }
             let attempt = backups::request(self.ctx, schedule, false).await?;
-            self.ctx.note(backups::summary(self.ctx, &attempt)?.trim_end());
+            self.ctx
+                .note(backups::summary(self.ctx, &attempt, words)?.trim_end());
             anyhow::Ok(attempt.backup)
         };
         let backup = made.await.with_context(|| {
@@ -123,6 +137,11 @@ impl Record<'_> {
 }
 
 impl SavedData {
+    /// The name of the backup with the last data of a release.
+    pub fn backup_of(app: &Application, number: i32) -> Option<String> {
+        saved(app).remove(&number).map(|saved| saved.backup)
+    }
+
     /// # Errors
     /// If no backup has the release's data, or it cannot be read here.
     pub async fn find(
@@ -157,6 +176,7 @@ impl SavedData {
             repository,
             backup,
             sources,
+            is_stack,
         })
     }
 
@@ -207,6 +227,7 @@ impl SavedData {
             only: Some(Selection::Together(self.sources.clone())),
             existing: ExistingFiles::SetAside,
             dry_run,
+            is_for_stack: self.is_stack,
             ..Options::default()
         };
         let name = &self.backup.label.name;

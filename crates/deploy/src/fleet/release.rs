@@ -6,9 +6,9 @@ use anyhow::{anyhow, bail, ensure};
 use serde_json::Value;
 use skep_api::{ApplicationObject, duration, yaml};
 use skep_client::{
-    Context,
+    Context, Header,
     documents::{self, Document},
-    errors,
+    errors, reads,
     text::read_text,
 };
 use skep_deploy_bundle::Bundle;
@@ -89,21 +89,32 @@ impl Release {
             .map_err(|_| anyhow!("no answer within {}", duration::human(options.timeout)))??;
         let plan = installation.plan.clone();
         Box::pin(installation.execute()).await?;
-        let dropped = plan.steps.iter().filter(|step| step.written().is_none());
-        for line in dropped.filter_map(|step| plan.vocabulary.done(step, step.action)) {
-            ctx.note(line);
+        let mut deleted = 0;
+        for step in plan.steps.iter().filter(|step| step.written().is_none()) {
+            let mut action = step.action;
+            // Pruning is planned again when its time has come, and may spare an object.
+            if let (Action::Stop | Action::Delete, Some(old)) = (action, &step.old) {
+                let live = reads::find(ctx, &old.id).await?;
+                let is_there = |live: &Value| {
+                    Header::of(live).uid() == old.header().uid() && !Header::of(live).is_deleting()
+                };
+                if live.as_ref().is_some_and(is_there) {
+                    action = Action::Keep;
+                }
+            }
+            deleted += usize::from(matches!(action, Action::Stop | Action::Delete));
+            if let Some(line) = plan.vocabulary.done(step, action) {
+                ctx.note(line);
+            }
         }
-        Ok(summary(&plan))
+        Ok(summary(&plan, deleted))
     }
 }
 
-fn summary(plan: &Plan) -> String {
+fn summary(plan: &Plan, deleted: usize) -> String {
     let written = plan.steps.iter().filter(|step| step.written().is_some()).count();
     let changed = plan.changes().filter(|step| step.written().is_some()).count();
-    let deleted = plan
-        .changes()
-        .filter(|step| matches!(step.action, Action::Stop | Action::Delete));
-    match deleted.count() {
+    match deleted {
         0 => format!("{changed} of {written} objects changed"),
         deleted => format!("{changed} of {written} objects changed, {deleted} deleted"),
     }

@@ -68,7 +68,7 @@ pub fn selector(stack: &str) -> String {
 
 pub(super) fn no_such_stack(stack: &str) -> anyhow::Error {
     anyhow::anyhow!(
-        "nothing found in stack {stack}: `skep stack ls` lists the stacks, and `skep stack services` the services of the project here"
+        "nothing found in stack {stack}, and no service here has that name: `skep stack ls` lists the stacks, and `skep stack services` the services of the project here"
     )
 }
 

@@ -1,12 +1,15 @@
 //! Finds the Docker volumes that Compose has left for a project on other nodes. An upload takes them over; other deployments name them.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use anyhow::{bail, ensure};
 use futures::{StreamExt, stream};
 use skep_api::{Node, stack::member_name};
 use skep_client::{
-    Context,
+    Context, errors,
     stream::{PodStream, next},
 };
 use skep_deploy_compose::{Project, Site};
@@ -24,28 +27,59 @@ pub(super) struct LeftVolume {
     is_busy: bool,
 }
 
+/// The answers of the other nodes.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Left {
+    pub volumes: Vec<LeftVolume>,
+    /// The nodes that are down, or have not answered in time.
+    silent: BTreeSet<String>,
+}
+
 /// Asks the other nodes. Only an administrator may, and an agent of 1.0.0 cannot tell.
-pub(super) async fn on_other_nodes(
-    ctx: &Context,
-    project: &Project,
-    site: &Site,
-    nodes: &[Node],
-) -> Vec<LeftVolume> {
+pub(super) async fn on_other_nodes(ctx: &Context, project: &Project, site: &Site, nodes: &[Node]) -> Left {
     let new = volumes(project)
         .filter(|(claim, name)| !site.claims.contains_key(claim) && !site.volumes.contains(name));
     let names = Vec::from_iter(new.map(|(_, name)| name));
     if names.is_empty() || site.is_restricted {
-        return Vec::new();
+        return Left::default();
     }
     let others = nodes
         .iter()
-        .filter(|node| node.is_ready() && site.node.as_ref() != Some(&node.metadata.name));
-    let requests = Vec::from_iter(others.map(|node| find(ctx, &node.metadata.name, &names)));
+        .filter(|node| site.node.as_ref() != Some(&node.metadata.name));
+    let ask = async |node: &str| (node.to_owned(), find(ctx, node, &names).await);
+    let requests = Vec::from_iter(
+        others
+            .clone()
+            .filter(|node| node.is_ready())
+            .map(|node| ask(&node.metadata.name)),
+    );
     let answers = stream::iter(requests).buffer_unordered(NODES_AT_ONCE);
-    let found: Vec<_> = answers.take_until(tokio::time::sleep(TIMEOUT)).collect().await;
-    let mut found = Vec::from_iter(found.into_iter().flatten().flatten());
-    found.sort();
-    found
+    let answers: Vec<_> = answers.take_until(tokio::time::sleep(TIMEOUT)).collect().await;
+    Left::of(others.map(|node| node.metadata.name.clone()).collect(), answers)
+}
+
+impl Left {
+    fn of(mut silent: BTreeSet<String>, answers: Vec<(String, anyhow::Result<Vec<LeftVolume>>)>) -> Self {
+        let mut volumes = Vec::new();
+        for (node, answer) in answers {
+            if !answer.as_ref().is_err_and(errors::is_retryable) {
+                silent.remove(&node);
+            }
+            volumes.extend(answer.into_iter().flatten());
+        }
+        volumes.sort();
+        Self { volumes, silent }
+    }
+
+    /// For a deployment that would take their volumes over.
+    pub(super) fn warn_of_silence(&self, ctx: &Context) {
+        if !self.silent.is_empty() {
+            ctx.warn(format_args!(
+                "no answer from {}: if Compose has left volumes of this project there, they are not taken over, and the stack begins with empty ones",
+                Vec::from_iter(self.silent.iter().map(|node| format!("node {node}"))).join(", ")
+            ));
+        }
+    }
 }
 
 pub(super) fn warn(ctx: &Context, left: &[LeftVolume]) {
@@ -102,19 +136,19 @@ fn volumes(project: &Project) -> impl Iterator<Item = (String, String)> {
     Vec::from_iter(scoped).into_iter()
 }
 
-async fn find(ctx: &Context, node: &str, names: &[String]) -> Option<Vec<LeftVolume>> {
+async fn find(ctx: &Context, node: &str, names: &[String]) -> anyhow::Result<Vec<LeftVolume>> {
     let start = VolumeStart {
         operation: VolumeOperation::Inspect.into(),
         node: node.to_owned(),
         engine_volumes: names.to_vec(),
         ..VolumeStart::default()
     };
-    let mut stream = PodStream::open(ctx, Input::Volume(start)).await.ok()?;
-    let Output::Usage(usage) = next(&mut stream.answers).await.ok()? else {
-        return None;
+    let mut stream = PodStream::open(ctx, Input::Volume(start)).await?;
+    let Output::Usage(usage) = next(&mut stream.answers).await? else {
+        return Ok(Vec::new());
     };
     let found = names.iter().filter(|name| usage.engine_volumes.contains(name));
-    Some(Vec::from_iter(found.map(|name| LeftVolume {
+    Ok(Vec::from_iter(found.map(|name| LeftVolume {
         name: name.clone(),
         node: node.to_owned(),
         is_busy: usage.busy_engine_volumes.contains(name),
@@ -131,6 +165,20 @@ mod tests {
             node: node.to_owned(),
             is_busy,
         }
+    }
+
+    #[test]
+    fn a_node_without_an_answer_is_not_taken_for_one_without_volumes() {
+        let asked = ["empty", "full", "hung", "lost", "old"].map(str::to_owned);
+        let answers = vec![
+            ("empty".to_owned(), Ok(Vec::new())),
+            ("full".to_owned(), Ok(vec![left("shop_db", "full", false)])),
+            ("lost".to_owned(), Err(tonic::Status::unavailable("").into())),
+            ("old".to_owned(), Err(tonic::Status::unimplemented("").into())),
+        ];
+        let found = Left::of(asked.into(), answers);
+        assert_eq!(Vec::from_iter(&found.silent), ["hung", "lost"]);
+        assert_eq!(found.volumes, [left("shop_db", "full", false)]);
     }
 
     #[test]

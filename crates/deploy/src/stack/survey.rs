@@ -15,7 +15,7 @@ use super::{
     Scope, docker,
     former::{self, Former},
     inventory::{self, Item, WORKLOADS},
-    left_volumes::{self, LeftVolume},
+    left_volumes::{self, Left},
     local_images::warn_of_local_images,
     local_node::{is_this_machine, settled_nodes, visible_nodes},
     restricted, surroundings,
@@ -35,7 +35,7 @@ pub struct Survey {
     /// The volumes of Compose on this machine, in whose place the stack has data of its own.
     pub(super) superseded: Vec<String>,
     /// The volumes of Compose on other nodes, for which the stack has no data yet.
-    pub(super) left: Vec<LeftVolume>,
+    pub(super) left: Left,
     /// True if the stack has pods.
     pub(super) is_deployed: bool,
 }
@@ -76,7 +76,7 @@ impl Survey {
     }
 
     fn warn_of_remote_data(&self, ctx: &Context) {
-        left_volumes::warn(ctx, &self.left);
+        left_volumes::warn(ctx, &self.left.volumes);
         if let Directory::On { node, path } = &self.site.directory
             && self.site.node.as_ref() != Some(node)
         {
@@ -146,7 +146,7 @@ impl Survey {
             scope: Scope::default(),
             former: Vec::new(),
             superseded: Vec::new(),
-            left: Vec::new(),
+            left: Left::default(),
             earlier: workloads.into_iter().filter(is_earlier).collect(),
             is_deployed: !pods.is_empty(),
         };

@@ -86,7 +86,7 @@ pub(super) async fn until(
         }
         if !timeout.is_zero() && start.elapsed() >= timeout {
             bail!(
-                "stack {stack} is not up after {}; the cluster keeps trying:\n  {}",
+                "stack {stack} is not up after {}:\n  {}",
                 duration::human(timeout),
                 waiting.join("\n  ")
             );
@@ -124,7 +124,7 @@ impl Watch<'_> {
             && let Some(pod) = self.unready.longer_than(*deadline, service)
         {
             bail!(
-                "{name} is unhealthy: it has failed its health check for {}, and goes on running\n  see `skep stack logs {stack} {name}`, and for the check `skep describe pod {pod} -n {stack}`",
+                "{name} is unhealthy: it has failed its health check for {}, and goes on running\n  see `skep stack logs {stack} {name}`; `skep describe pod {pod} -n {stack}` has the output of the check",
                 duration::human(*deadline)
             );
         }
@@ -156,9 +156,7 @@ impl Watch<'_> {
             STUCK_MAX,
             start == Start::Stuck || is_awaited && service.keeps_failing(),
         ) {
-            bail!(
-                "{line}\n  stack {stack} is deployed, and the cluster keeps trying: see `skep stack ps {stack}`"
-            );
+            bail!("{line}\n  stack {stack} is not up: see `skep stack ps {stack}`");
         }
         self.check_ports(service)?;
         Ok(start == Start::Done && (service.is_at_rest() || service.closed_port().is_none()))

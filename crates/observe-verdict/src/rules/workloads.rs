@@ -3,8 +3,12 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use skep_api::{
-    Condition, ConditionStatus, CronJob, Deployment, Job, Kind, Node, Object, ObjectKey, Pod, PodPhase,
-    Resource, ResourceHealthStatus, Time, duration::human, health::Health, rollout, stack::Ending,
+    Condition, ConditionStatus, CronJob, Deployment, Job, Kind, Node, Object, ObjectKey, ObjectMeta, Pod,
+    PodPhase, Resource, ResourceHealthStatus, Time,
+    duration::human,
+    health::Health,
+    rollout,
+    stack::{Ending, SERVICE, STACK},
 };
 use skep_net_plan::attachment::ATTACHED;
 use skep_observe_metrics::summary::{is_failing, is_suspended};
@@ -46,6 +50,9 @@ pub(super) fn judge(findings: &mut Findings, state: &State, now: Time) {
         let (kind, key) = workload_of(state, pod);
         if reported.insert((kind, key.clone())) {
             let problem = match (code, kind) {
+                _ if let Some((stack, service)) = service_of(&pod.metadata) => {
+                    format!("service {service} of stack {stack}: {problem}")
+                }
                 (Code::ContainerCrashing, _) | (_, Kind::Pod) => format!("{kind} {key}: {problem}"),
                 _ => format!("{kind} {key}: pod {}: {problem}", pod.metadata.name),
             };
@@ -63,11 +70,19 @@ fn replicated(findings: &mut Findings, state: &State, now: Time) {
         for object in state.objects(kind, None).filter(|object| is_failing(object)) {
             let key = object.key();
             let (problem, pod) = workload_problem(state, object, now);
-            let problem = format!("{kind} {key}: {problem}");
-            let remedy = pod.map_or_else(
-                || describe(kind.plural(), &key),
-                |pod| describe("pod", &pod.key()),
-            );
+            let problem = match service_of(object.meta()) {
+                Some((stack, service)) => format!(
+                    "service {service} of stack {stack}: {}",
+                    pod.map_or(problem, |pod| pod_obstacle(pod, now))
+                ),
+                None => format!("{kind} {key}: {problem}"),
+            };
+            let remedy = stack_remedy(object.meta()).unwrap_or_else(|| {
+                pod.map_or_else(
+                    || describe(kind.plural(), &key),
+                    |pod| describe("pod", &pod.key()),
+                )
+            });
             let is_gated = pod.is_some_and(|pod| !pod.spec.scheduling_gates.is_empty());
             let list = if is_gated { &mut gated } else { &mut *findings };
             let finding = list.add(
@@ -80,6 +95,19 @@ fn replicated(findings: &mut Findings, state: &State, now: Time) {
         }
     }
     findings.0.extend(gated.0);
+}
+
+/// The stack and the service of a workload or pod. Labels are claims, but a stack is only ever in the namespace of its name.
+fn service_of(meta: &ObjectMeta) -> Option<(&str, &str)> {
+    let stack = meta.labels.get(STACK).filter(|stack| **stack == meta.namespace)?;
+    Some((stack, meta.labels.get(SERVICE)?))
+}
+
+fn stack_remedy(meta: &ObjectMeta) -> Option<String> {
+    let (stack, service) = service_of(meta)?;
+    Some(format!(
+        "skep stack ps {stack}; skep stack logs {stack} {service}"
+    ))
 }
 
 /// A Deployment says whether it is rolling out, which with `Recreate` takes all its pods. For other kinds, only their age tells.
@@ -115,7 +143,7 @@ fn cannot_start(pod: &Pod) -> bool {
 }
 
 fn pod_problem(state: &State, pod: &Pod, now: Time) -> Option<(Code, String, String)> {
-    let remedy = || describe("pod", &pod.key());
+    let remedy = || stack_remedy(&pod.metadata).unwrap_or_else(|| describe("pod", &pod.key()));
     if let Some(deadline) = pod.metadata.deletion_timestamp {
         let is_late = pod.status.phase == PodPhase::Running && now.since(deadline) > DELAY_MAX;
         let node = state.get::<Node>(&ObjectKey::cluster(&pod.spec.node_name))?;
@@ -132,10 +160,12 @@ fn pod_problem(state: &State, pod: &Pod, now: Time) -> Option<(Code, String, Str
     Some((
         Code::ContainerCrashing,
         format!("container {container} runs again, but keeps crashing: {how}"),
-        format!(
-            "skep logs {} -c {container} --previous -n {}",
-            pod.metadata.name, pod.metadata.namespace
-        ),
+        stack_remedy(&pod.metadata).unwrap_or_else(|| {
+            format!(
+                "skep logs {} -c {container} --previous -n {}",
+                pod.metadata.name, pod.metadata.namespace
+            )
+        }),
     ))
 }
 

@@ -147,3 +147,23 @@ fn a_new_workload_that_cannot_get_its_image_is_down_and_not_starting() {
         assert_eq!(found(reason), "WorkloadDown deployment/default/web");
     }
 }
+
+#[test]
+fn a_service_of_a_stack_is_named_as_its_file_names_it() {
+    let labelled = |stack| {
+        let labels = json!({ (skep_api::stack::STACK): stack, (skep_api::stack::SERVICE): "db" });
+        let mut db = pod("db").node("a").running().build();
+        db.metadata.labels = serde_json::from_value(labels).unwrap();
+        judge([db.into()], 181).remove(0)
+    };
+    let finding = labelled("default");
+    assert_eq!(
+        finding.problem,
+        "service db of stack default: waiting for its health check"
+    );
+    assert_eq!(
+        finding.remedy,
+        "skep stack ps default; skep stack logs default db"
+    );
+    assert_eq!(labelled("another").remedy, "skep describe pod db -n default");
+}

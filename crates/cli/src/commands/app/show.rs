@@ -115,22 +115,37 @@ pub(super) async fn history(args: &HistoryArgs, ctx: &Context) -> anyhow::Result
 }
 
 pub(crate) async fn print_history(ctx: &Context, name: &str, how: ListOutput) -> anyhow::Result<()> {
-    let releases = app::get(ctx, name).await?.spec.releases;
+    let app = app::get(ctx, name).await?;
+    let releases = &app.spec.releases;
     if let Some(format) = how.format {
         return output::write_list(format, releases.iter().map(release_entry));
     }
     let mut table = Table::new(["RELEASE", "PHASE", "AGE", "SOURCE", "MESSAGE"]);
-    for release in releases {
+    for (index, release) in releases.iter().enumerate() {
         let age = release.time.map(|time| duration::human(now().since(time)));
         table.push([
             release.number.to_string(),
             format!("{:?}", release.phase),
             age.unwrap_or_default(),
-            release.source,
-            release.message,
+            release.source.clone(),
+            remarks(&app, release, releases[..index].last()),
         ]);
     }
     output::write(&table.render())
+}
+
+/// Why a release has failed, the images that the one `before` it lacks, and the backup of its data.
+fn remarks(app: &Application, release: &ApplicationRelease, before: Option<&ApplicationRelease>) -> String {
+    let is_new = |image: &&String| before.is_some_and(|before| !before.images.contains(image));
+    let images = release.images.iter().filter(is_new);
+    let images = Vec::from_iter(images.map(|image| image.split('@').next().unwrap_or_default())).join(", ");
+    let remarks = [
+        non_empty(&release.message).map(str::to_owned),
+        non_empty(&images).map(|images| format!("brings {images}")),
+        app::SavedData::backup_of(app, release.number)
+            .map(|name| format!("its last data is in backup {name}")),
+    ];
+    Vec::from_iter(remarks.into_iter().flatten()).join("; ")
 }
 
 pub(super) async fn diff(args: &DiffArgs, ctx: &Context) -> ExitCode {

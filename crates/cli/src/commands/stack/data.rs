@@ -129,8 +129,9 @@ pub(super) async fn back_up(args: &BackupArgs, at: &Locator, ctx: &Context) -> a
         }
         None => args.saved.schedule(ctx).await?,
     };
+    backups::check_saves(ctx, &schedule, &stack).await?;
     let attempt = backups::request(ctx, &schedule, false).await?;
-    ctx.print(&backups::summary(ctx, &attempt)?)?;
+    ctx.print(&backups::summary(ctx, &attempt, backups::Vocabulary::Compose)?)?;
     if args.before_changes {
         let patch = json!({"metadata": {"annotations": {BACKUP_BEFORE_RELEASE: schedule}}});
         live::merge(ctx, &app, "", patch).await?;
@@ -162,6 +163,7 @@ pub(super) async fn restore(args: &RestoreArgs, at: &Locator, ctx: &Context) -> 
         namespace: Some(stack.clone()),
         existing: args.existing.policy(),
         dry_run: args.dry_run.is_on(),
+        is_for_stack: true,
         ..Options::default()
     };
     let (repository, all) = backups::open(ctx, &args.saved.schedule(ctx).await?).await?;

@@ -55,9 +55,10 @@ pub(crate) async fn deploy_stored(
     let is_trusted = Verdict::of(ctx, &origin.records, &[]).await?.is_trusted();
     survey.site.opens_localhost &= is_trusted;
     if is_trusted {
-        survey.site.remote_volumes = left_volumes::to_adopt(&survey.left)?;
+        survey.site.remote_volumes = left_volumes::to_adopt(&survey.left.volumes)?;
+        survey.left.warn_of_silence(ctx);
     } else {
-        left_volumes::warn(ctx, &survey.left);
+        left_volumes::warn(ctx, &survey.left.volumes);
     }
     let mut options = Options {
         name: stack.to_owned(),

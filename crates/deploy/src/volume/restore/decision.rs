@@ -52,12 +52,10 @@ pub(super) enum Action {
     Fail(String),
 }
 
-const CHOOSE: &str = "pass --replace for the backup's data (with --claim or --path for this alone), or --keep-existing to go on as it is";
-
 pub(super) fn decide(
     found: &TargetState,
     saved: BackupContent,
-    existing: ExistingFiles,
+    (existing, choice): (ExistingFiles, &str),
     is_path: bool,
 ) -> Action {
     use TargetState::{Absent, Empty, Files, Gone, Moving, Unattended, Unreachable, Waiting};
@@ -68,7 +66,7 @@ pub(super) fn decide(
             "the backup lacks its data: copy the files there and repeat the command, or pass --keep-existing to start without them",
         ),
         (Absent | Waiting | Gone, BackupContent::Nothing, _) => fail(
-            "the backup lacks its data, and its pods wait: restore another backup, or start it empty with `skep volume lost --empty`",
+            "the backup lacks its data, and whatever uses it waits: restore another backup, or start it empty with `skep volume lost --empty`",
         ),
         (_, BackupContent::Nothing, _) => Action::Keep,
         (Absent | Waiting, ..) => Action::Fill,
@@ -84,9 +82,9 @@ pub(super) fn decide(
         | (_, BackupContent::Empty, _)
         | (Moving | Files(Lineage::Continued), ..) => Action::Keep,
         (Unattended, ..) => Action::Compare,
-        (Empty(_), ..) => Action::Fail(format!("it is empty now, unlike in the backup: {CHOOSE}")),
+        (Empty(_), ..) => Action::Fail(format!("it is empty now, unlike in the backup: {choice}")),
         (Files(_), ..) => Action::Fail(format!(
-            "its volume or stack is newer than the backup, so its files may be others: {CHOOSE}"
+            "its volume or stack is newer than the backup, so its files may be others: {choice}"
         )),
     }
 }
@@ -104,7 +102,8 @@ mod tests {
 
     #[test]
     fn without_a_flag_no_data_is_given_up_and_none_is_missing_in_silence() {
-        let action = |found: TargetState| decide(&found, BackupContent::Files, ExistingFiles::Refuse, false);
+        let action =
+            |found: TargetState| decide(&found, BackupContent::Files, (ExistingFiles::Refuse, ""), false);
         assert_eq!(action(TargetState::Files(Continued)), Action::Keep);
         assert_eq!(
             [TargetState::Gone, TargetState::Empty(New)].map(action),
@@ -129,7 +128,13 @@ mod tests {
         ] {
             for is_path in [false, true] {
                 assert!(
-                    !decide(&found, BackupContent::Nothing, ExistingFiles::SetAside, is_path).stops_pods()
+                    !decide(
+                        &found,
+                        BackupContent::Nothing,
+                        (ExistingFiles::SetAside, ""),
+                        is_path
+                    )
+                    .stops_pods()
                 );
             }
         }

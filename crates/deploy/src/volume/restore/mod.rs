@@ -58,6 +58,8 @@ pub struct Options {
     pub dry_run: bool,
     /// The backup's keys of SealedSecrets, in PEM; empty for none.
     pub sealing_keys: String,
+    /// True for the commands of a stack, which speak of volumes and services, and have fewer flags.
+    pub is_for_stack: bool,
 }
 
 /// Data without its objects, and the place that gets it.
@@ -162,6 +164,23 @@ pub async fn run(
 }
 
 impl Options {
+    /// A claim or path in a message.
+    fn name(&self, data: &Source) -> String {
+        match data {
+            Source::Claim(key) if self.is_for_stack => format!("volume {}", key.name),
+            _ => data.to_string(),
+        }
+    }
+
+    /// The remedy for a target with other data.
+    fn choice(&self) -> &'static str {
+        if self.is_for_stack {
+            "pass --replace for the backup's data, or --keep-existing to go on as it is"
+        } else {
+            "pass --replace for the backup's data (with --claim or --path for this alone), or --keep-existing to go on as it is"
+        }
+    }
+
     /// True if the one piece of data goes to another place than its own.
     fn is_renamed(&self) -> bool {
         match &self.only {

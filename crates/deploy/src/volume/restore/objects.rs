@@ -5,10 +5,14 @@ use std::{collections::BTreeMap, time::Duration};
 use anyhow::{Context as _, ensure};
 use serde_json::{Value, json};
 use skep_api::marks::LACKS_OWNERS;
-use skep_api::{ObjectKey, PersistentVolume, VolumePhase, stack::DIRECTORY};
+use skep_api::{Kind, ObjectKey, PersistentVolume, Service, ServiceType, VolumePhase, stack::DIRECTORY};
 use skep_client::{
     Context, Header, ResourceId, errors, live, reads,
     writes::{self, write_options},
+};
+use skep_deploy_plan::{
+    Item,
+    stack::{WORKLOADS, words},
 };
 use skep_proto::{Validation, WriteOptions};
 use skep_volume_backup::{
@@ -16,7 +20,7 @@ use skep_volume_backup::{
     objects::{MANAGER, REVISIONS, Restored, Stage, remove},
 };
 
-use super::{Restore, RestoreCounts, deviations::warn_of_changes, passwords};
+use super::{Options, Restore, RestoreCounts, deviations::warn_of_changes, passwords};
 use crate::untyped::text;
 
 /// Kinds with CEL. Expressions that were stored without a check of their types and cost come back as they were.
@@ -147,9 +151,11 @@ impl<'a> Creator<'a> {
     }
 
     pub(super) fn warn_of_differences(&self) {
-        if !self.differing.is_empty() {
-            let count = self.differing.len();
-            let names = self.differing[..count.min(NAMES_MAX)].join(", ");
+        let count = self.differing.len();
+        let names = self.differing[..count.min(NAMES_MAX)].join(", ");
+        if count > 0 && self.restore.options.is_for_stack {
+            self.restore.ctx.warn(format_args!("these have changed since the backup, and stay as they are (`skep stack rollback` goes back to earlier files): {names}"));
+        } else if count > 0 {
             self.restore.ctx.warn(format_args!("{count} objects differ from the backup, and are left as they are (delete one to get it back): {names}"));
         }
     }
@@ -252,7 +258,7 @@ impl<'a> Creator<'a> {
             return passwords::restore(self.restore, object.saved, live).await;
         }
         if was_edited && !NOT_COMPARED.contains(&object.kind()) && content(live).ne(content(object.saved)) {
-            self.differing.push(title(object));
+            self.differing.extend(name_for(options, object));
         }
         Ok(())
     }
@@ -326,6 +332,18 @@ impl<'a> Creator<'a> {
 /// The cluster's object of the same name; `None` also if its kind is not defined yet.
 pub(super) async fn find(ctx: &Context, object: &Restored<'_>) -> Option<Value> {
     reads::find(ctx, &id_of(object).ok()?).await.ok()?
+}
+
+/// `None` for an object that a user of Compose has no word for.
+pub(super) fn name_for(options: &Options, object: &Restored<'_>) -> Option<String> {
+    if !options.is_for_stack {
+        return Some(title(object));
+    }
+    let item = Item::new(object.document.clone()).ok()?;
+    let is_published = item
+        .get::<Service>()
+        .is_some_and(|service| service.spec.r#type != ServiceType::ClusterIP);
+    (item.is_any(&WORKLOADS) || is_published || item.id.kind == Kind::Ingress).then(|| words::name_of(&item))
 }
 
 pub(super) fn title(object: &Restored<'_>) -> String {

@@ -17,7 +17,7 @@ use super::{
     applications::SavedApplications,
     decision::Action,
     existing,
-    objects::{find, title},
+    objects::{find, name_for},
     placement::Nodes,
     step::{Role, Step},
     unfilled::Unfilled,
@@ -145,13 +145,16 @@ impl<'a> Plan<'a> {
                 counts.present += 1;
             } else {
                 counts.created += 1;
-                ctx.print(&format!("create   {}\n", title(object)))?;
+                if let Some(name) = name_for(restore.options, object) {
+                    ctx.print(&format!("create   {name}\n"))?;
+                }
             }
         }
         for step in &self.steps {
+            let name = restore.options.name(&step.target);
             let verb = match &step.action {
                 Action::Fail(why) => {
-                    counts.fail(ctx, &anyhow!("{}: {why}", step.target));
+                    counts.fail(ctx, &anyhow!("{name}: {why}"));
                     continue;
                 }
                 _ if matches!(step.role, Role::Home(_)) => continue,
@@ -167,12 +170,12 @@ impl<'a> Plan<'a> {
                 .volume()
                 .map(|_| format!(" on node {}", step.node))
                 .unwrap_or_default();
-            let pods = if step.action.stops_pods() {
-                "; its pods are replaced"
-            } else {
-                ""
+            let pods = match (step.action.stops_pods(), restore.options.is_for_stack) {
+                (false, _) => "",
+                (true, true) => "; its services restart",
+                (true, false) => "; its pods are replaced",
             };
-            ctx.print(&format!("{verb:<8} {}{location}{pods}\n", step.target))?;
+            ctx.print(&format!("{verb:<8} {name}{location}{pods}\n"))?;
         }
         for unfilled in &self.unfilled {
             unfilled.report(ctx, &mut counts);

@@ -124,7 +124,7 @@ impl<'a> Step<'a> {
             },
         };
         let saved = existing::saved(restore, &source, &found).await?;
-        let action = match decide(&found, saved, options.existing, true) {
+        let action = match decide(&found, saved, (options.existing, options.choice()), true) {
             Action::Refill if home.is_none_or(|home| home.found == TargetState::Absent) => Action::Fill,
             action => require_data(restore, action),
         };
@@ -139,10 +139,10 @@ impl<'a> Step<'a> {
     }
 
     pub(super) async fn decide_claim(&self, restore: Restore<'_>, paths: &[Self]) -> anyhow::Result<Action> {
-        let existing = restore.options.existing;
+        let policy = (restore.options.existing, restore.options.choice());
         if !matches!(self.role, Role::Home(_)) {
             let saved = existing::saved(restore, &self.source, &self.found).await?;
-            return Ok(require_data(restore, decide(&self.found, saved, existing, false)));
+            return Ok(require_data(restore, decide(&self.found, saved, policy, false)));
         }
         let own = || paths.iter().filter(|path| path.has_home(self));
         Ok(match &self.found {
@@ -155,7 +155,7 @@ impl<'a> Step<'a> {
                     Action::Keep
                 }
             }
-            found => decide(found, BackupContent::Empty, existing, false),
+            found => decide(found, BackupContent::Empty, policy, false),
         })
     }
 }

@@ -44,21 +44,16 @@ pub(super) async fn check_replacements(restore: Restore<'_>, steps: &[Step<'_>])
         .iter()
         .filter(|step| step.action == Action::Replace && !matches!(step.role, Role::Home(_)))
     {
-        restore
-            .ctx
-            .note(format_args!("checking the backup of {}", step.source));
+        let source = restore.options.name(&step.source);
+        restore.ctx.note(format_args!("checking the backup of {source}"));
         let mut needed = 0;
         for part in restore.backup.parts(&step.source) {
             let read = restore
                 .read(&part)?
                 .try_fold(0, |bytes, chunk| ready(Ok(bytes + chunk.len() as u64)))
                 .await;
-            let bytes = read.with_context(|| {
-                format!(
-                    "nothing was restored, as the backup of {} cannot be read",
-                    step.source
-                )
-            })?;
+            let bytes = read
+                .with_context(|| format!("nothing was restored, as the backup of {source} cannot be read"))?;
             // The changes may replace all files of their base.
             needed = bytes.max(needed);
         }
@@ -71,8 +66,7 @@ pub(super) async fn check_replacements(restore: Restore<'_>, steps: &[Step<'_>])
         if is_on_same_disk && let Some(free) = existing::free_bytes(restore, &step.target).await {
             ensure!(
                 needed <= free,
-                "nothing was restored: the backup of {} needs {} beside the present data, which is kept, and that disk has {} free: free some space, or restore it elsewhere with --to",
-                step.source,
+                "nothing was restored: the backup of {source} needs {} beside the present data, which is kept, and that disk has {} free: free some space, or restore it elsewhere with `skep backup restore --to`",
                 format::size(needed),
                 format::size(free)
             );
@@ -91,7 +85,8 @@ pub(super) async fn run(restore: Restore<'_>, plan: &Plan<'_>, counts: &mut Rest
     let claims = BTreeMap::from_iter(
         claims.map(|object| (objects::claim(&object.document["metadata"]), &object.document)),
     );
-    let about = |step: &Step<'_>, error: anyhow::Error| errors::after(&step.target, &error);
+    let about =
+        |step: &Step<'_>, error: anyhow::Error| errors::after(restore.options.name(&step.target), &error);
     let mut failed = BTreeSet::new();
     let mut pods = BTreeMap::new();
     // All claims of a pod first: its successor must not start with an old one.
@@ -167,9 +162,12 @@ async fn release(restore: Restore<'_>, step: &Step<'_>, planned: Option<&Value>)
     let old = claim.spec.volume_name.clone();
     let pods = unbind(ctx, claim).await?;
     if step.action == Action::Replace {
-        ctx.print(&format!(
-            "volume {old} of claim {key} is released; its data is kept until `skep delete pv {old}`\n"
-        ))?;
+        let fact = if restore.options.is_for_stack {
+            format!("volume {} is replaced; its former data", key.name)
+        } else {
+            format!("volume {old} of claim {key} is released; its data")
+        };
+        ctx.print(&format!("{fact} is kept until `skep delete pv {old}`\n"))?;
     }
     Ok(pods)
 }
@@ -177,8 +175,9 @@ async fn release(restore: Restore<'_>, step: &Step<'_>, planned: Option<&Value>)
 /// True if data was written.
 async fn carry_out(restore: Restore<'_>, step: &Step<'_>) -> anyhow::Result<bool> {
     let target = &step.target;
+    let name = restore.options.name(target);
     let written = match (&step.action, target, step.volume()) {
-        (Action::Fail(why), ..) => bail!("{target}: {why}"),
+        (Action::Fail(why), ..) => bail!("{name}: {why}"),
         (Action::Keep, ..) => return Ok(false),
         (_, Source::Claim(key), Some(volume)) => provision(restore, step, &claim_id(key), volume)
             .await
@@ -187,7 +186,7 @@ async fn carry_out(restore: Restore<'_>, step: &Step<'_>) -> anyhow::Result<bool
     };
     let written = written.map_err(|error| {
         errors::after(
-            format!("{target} still waits for its data (repeat the command)"),
+            format!("{name} still waits for its data (repeat the command)"),
             &error,
         )
     })?;
@@ -198,13 +197,13 @@ async fn carry_out(restore: Restore<'_>, step: &Step<'_>) -> anyhow::Result<bool
             existing::saved(restore, &step.source, &found).await? != BackupContent::Files
         }
         TargetState::Unreachable(why) => {
-            bail!("{target} was restored, but its node cannot confirm that: {why}")
+            bail!("{name} was restored, but its node cannot confirm that: {why}")
         }
         _ => false,
     };
     ensure!(
         is_there,
-        "{target} was restored, but its node finds no data there now"
+        "{name} was restored, but its node finds no data there now"
     );
     Ok(written)
 }
@@ -278,7 +277,7 @@ async fn await_claim(
 }
 
 async fn upload(restore: Restore<'_>, step: &Step<'_>, operation: VolumeOperation) -> anyhow::Result<()> {
-    let label = step.target.to_string();
+    let label = restore.options.name(&step.target);
     let mut start = VolumeStart {
         existing: restore.options.existing.into(),
         ..step.target.start(operation)

@@ -24,12 +24,13 @@ impl Unfilled {
             Source::Path(path) => format!("--path {}", path.path),
         };
         let flags = match options.only {
-            Some(_) => "--replace".to_owned(),
-            None => format!("-n {} {selection} --replace", target.namespace()),
+            None if !options.is_for_stack => format!("-n {} {selection} --replace", target.namespace()),
+            _ => "--replace".to_owned(),
         };
         Self {
             message: format!(
-                "{target} is not filled: its data is left as it is, and is not compared with the backup; if its application has lost data or started afresh, restore with `{flags}`"
+                "{} is not filled: its data is left as it is, and is not compared with the backup; if its application has lost data or started afresh, restore with `{flags}`",
+                options.name(target)
             ),
             is_failure: is_failure(options, Lineage::Continued),
         }

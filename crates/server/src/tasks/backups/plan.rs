@@ -158,8 +158,10 @@ impl Plan {
 fn unsaved_images(names: &[String]) -> Option<String> {
     let images = match names.iter().filter(|name| !name.starts_with(PROGRAMS)).count() {
         0 => return None,
-        1 => "the image of the cluster's registry: set spec.images to save it".to_owned(),
-        count => format!("the {count} images of the cluster's registry: set spec.images to save them"),
+        1 => "the image of the cluster's registry: `images: true` in the schedule saves it".to_owned(),
+        count => {
+            format!("the {count} images of the cluster's registry: `images: true` in the schedule saves them")
+        }
     };
     Some(images)
 }

@@ -94,6 +94,7 @@ pub(crate) async fn run(args: BackupArgs, ctx: &Context) -> anyhow::Result<ExitC
         Action::Now { schedule, take_over } => ctx.print(&backups::summary(
             ctx,
             &backups::request(ctx, &schedule, take_over).await?,
+            backups::Vocabulary::Kubernetes,
         )?)?,
         Action::Cancel { schedule } => cancel(ctx, &schedule).await?,
         Action::Restore(args) => return restore::run(&args, ctx).await,

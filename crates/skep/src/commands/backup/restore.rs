@@ -161,6 +161,7 @@ impl RestoreArgs {
             },
             dry_run: self.dry_run.is_on(),
             sealing_keys: String::new(),
+            is_for_stack: false,
         })
     }
 }

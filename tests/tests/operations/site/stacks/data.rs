@@ -85,7 +85,25 @@ skep stack up -d; sed -i 's/^  old:.*/}/' compose.yaml; skep stack up -d --remov
 echo $RESTIC_PASSWORD | skep stack backup --nightly ../backup");
     assert!(join(&mut site, 1, 2, "server"));
     // The home of the removed service is no data.
-    assert_contains(&site.ok(1, "skep stack backup shop"), "0 claims, 1 paths");
+    assert_contains(&site.ok(1, "skep stack backup shop"), "0 volumes, 1 paths");
+    for (change, command, complaint) in [
+        (r#"{"suspend":true}"#, "--nightly backup", "is suspended"),
+        (
+            r#"{"suspend":false,"namespaces":["other"]}"#,
+            "",
+            "saves no data of shop",
+        ),
+    ] {
+        site.ok(
+            1,
+            &format!(r#"skep patch backupschedule nightly --type merge -p '{{"spec":{change}}}'"#),
+        );
+        let refused = site.run(1, &format!("skep stack backup shop {command}"));
+        assert!(
+            refused.code == 1 && refused.stderr.contains(complaint),
+            "{refused:?}"
+        );
+    }
     site.ok(1, "skep stack stop shop");
     site.until(1, "skep get service -n shop db-published -o yaml | grep Stopped");
     let status = site.run(1, "skep status").stdout;
@@ -139,7 +157,23 @@ SCHEMA=2 skep stack up --wait",
     );
     assert_contains(&plan, "--with-data");
 
-    site.ok(1, "skep stack rollback shop --with-data");
+    assert_contains(
+        &site.ok(1, "skep stack history shop"),
+        "its last data is in backup ",
+    );
+    for command in [
+        "restore shop",
+        "restore shop --replace --dry-run",
+        "rollback shop --with-data",
+    ] {
+        let said = site.ok(1, &format!("skep stack {command} 2>&1"));
+        let is_foreign =
+            |word: &str| ["claim", "claims", "pod", "pods", "objects", "namespace"].contains(&word);
+        assert!(
+            !said.split(|c: char| !c.is_alphabetic()).any(is_foreign),
+            "{said}"
+        );
+    }
     assert_eq!(
         site.until(1, &format!("{read} | grep 'order 1'")),
         "1 order 1 1 1\n"
