@@ -10,7 +10,18 @@ const NEW_PASSWORD = "api/session/new-password";
 const TIMEOUT_MS = 30_000;
 
 /** The signed-in user. Filled by `loadAccount`. @type {Account} */
-export const account = { user: "", hasPassword: false, namespaces: [], channels: null, resources: [] };
+export const account = {
+  user: "",
+  hasPassword: false,
+  namespaces: [],
+  channels: null,
+  opensCopies: false,
+  copy: null,
+  resources: [],
+};
+
+/** `CHANNEL/SITE` while this tab shows the copy of a site. The server then relays every request there. */
+export const shownSite = new URLSearchParams(location.search).get("site");
 
 export class ApiError extends Error {
   /** @param {number} status 0 if there was no answer @param {string} message @param {{field?: string, message: string}[]} causes */
@@ -60,7 +71,8 @@ export function replacePassword(password, newPassword) {
  * @param {string} url @param {RequestInit} options @returns {Promise<Response>}
  */
 export async function request(url, options = {}, token = localStorage.getItem(TOKEN_KEY)) {
-  const headers = { ...options.headers, ...(token && { authorization: `Bearer ${token}` }) };
+  const site = shownSite && !url.startsWith("api/session") && { "skep-site": shownSite };
+  const headers = { ...options.headers, ...site, ...(token && { authorization: `Bearer ${token}` }) };
   const signal = options.signal ?? AbortSignal.timeout(TIMEOUT_MS);
   const response = await fetch(url, { ...options, headers, signal, credentials: "omit" }).catch(() => {
     throw new ApiError(0, "The server does not answer.");
@@ -119,6 +131,8 @@ export function listTable({ kind, apiVersion }, namespace, selectors) {
 
 /** A WebSocket cannot have headers, so the token travels as a subprotocol. @param {string} path */
 export function openChannels(path) {
+  // Without the header, this would reach a pod of the office's own cluster.
+  if (shownSite) throw new ApiError(403, "A copy has no shell.");
   const base64 = btoa(localStorage.getItem(TOKEN_KEY) ?? "");
   const bearer = base64.replaceAll("=", "").replaceAll("+", "-").replaceAll("/", "_");
   const protocols = ["v4.channel.k8s.io", `base64url.bearer.authorization.k8s.io.${bearer}`];
@@ -135,6 +149,7 @@ export function ifForbidden(error) {
 
 /** @param {string} verb @param {Reference} object @returns {Promise<boolean>} */
 export async function may(verb, object, subresource = "") {
+  if (account.copy && !["get", "list", "watch"].includes(verb)) return false;
   const { group, name: resource } = resourceOf(object);
   const resourceAttributes = { verb, group, resource, subresource, namespace: object.namespace, name: object.name };
   return (await review("authorization.k8s.io/v1", "SelfSubjectAccessReview", { resourceAttributes })).allowed;

@@ -1,10 +1,10 @@
 // The entry point: the session, navigation and keyboard shortcuts.
 
 /** @import { View } from "./types.js" */
-import { account, isSignedIn, listsAll, loadAccount } from "./api.js";
+import { account, isSignedIn, listsAll, loadAccount, shownSite } from "./api.js";
 import { h } from "./dom.js";
-import { messageOf } from "./format.js";
-import { followCluster } from "./live.js";
+import { age, messageOf } from "./format.js";
+import { followCluster, live } from "./live.js";
 import { VIEWS } from "./menu.js";
 import { showConnection, sidebar, updateSidebar } from "./sidebar.js";
 import { finishSignIn, signInPage } from "./sign-in.js";
@@ -61,12 +61,23 @@ async function navigate() {
     const render = await view.load().catch(() => reloadLater(signal));
     if (signal.aborted) return;
     const content = await render({ namespace, path, parameters, signal });
-    if (!signal.aborted) main.replaceChildren(...content);
+    if (!signal.aborted) main.replaceChildren(...copyNotice(signal), ...content);
   } catch (error) {
     if (signal.aborted) return;
     main.replaceChildren(failure(messageOf(error)));
     addEventListener("refresh", navigate, { signal });
   }
+}
+
+/** Heads every page of a copy. @param {AbortSignal} signal */
+function copyNotice(signal) {
+  const notice = async () => {
+    await loadAccount();
+    const { site = "", time = "" } = account.copy ?? {};
+    const text = `A read-only copy of site ${site}, ${age(time)} old. `;
+    return h("p", { class: "callout busy" }, text, shownSite && h("a", { href: "./#/fleet" }, "Back to the fleet"));
+  };
+  return account.copy ? [live(signal, notice)] : [];
 }
 
 /** A browser never repeats a failed import, and an upgrade may have changed the modules. @param {AbortSignal} signal @returns {never} */

@@ -49,12 +49,14 @@ export function updateSidebar(current, namespace) {
   const manual = h("a", { href: "manual/", target: "_blank" }, "Manual");
   update(links, inGroup("Site").map(entry), h("h2", {}, "Details"), inGroup("Details").map(entry), manual);
   const user = h("div", {}, h("a", { href: href("account") }, "Account"), h("small", {}, account.user));
-  update(footer, user, h("button", { onclick: leave }, "Sign out"));
+  update(footer, !account.copy && [user, h("button", { onclick: leave }, "Sign out")]);
 }
 
 /** @param {boolean} connected */
 export function showConnection(connected) {
-  update(connection, badge(connected ? { text: "Live", tone: "good" } : { text: "Offline", tone: "bad" }));
+  const isLive = connected && !account.copy;
+  const other = connected ? badge({ text: "Copy", tone: "busy" }) : badge({ text: "Offline", tone: "bad" });
+  update(connection, isLive ? badge({ text: "Live", tone: "good" }) : other);
 }
 
 /** @param {View} view */

@@ -176,6 +176,9 @@ export interface Account {
   namespaces: string[];
   /** `null` if the user may not see fleets. */
   channels: string[] | null;
+  opensCopies: boolean;
+  /** Set if the server shows the copy of a site. */
+  copy: { site: string; time: string } | null;
   resources: Resource[];
 }
 
@@ -261,15 +264,27 @@ export interface Volume {
 
 export interface Site {
   name: string;
-  step: "Waiting" | "Installing" | "Proving" | "Healthy" | "Failed";
+  step: "Waiting" | "Installing" | "Proving" | "Healthy" | "Failed" | "Held" | "Withdrawn" | "Overdue";
+  level: Cause["level"] | null;
+  hasCopy: boolean;
   /** Release, health, version, nodes and last report, as `skep fleet status` prints them. */
   cells: string[];
   notes: string[];
 }
 
+/** The sites with one problem. */
+export interface Cause {
+  level: "Failing" | "Overdue" | "Degraded";
+  cause: string;
+  sites: string[];
+  /** The end of a container's log at the first site. */
+  lines: string[];
+}
+
 export interface Fleet {
   summary: string;
-  progress: { wave: number; healthy: number; failed: number; isHalted: boolean };
+  progress: { wave: number; ended: number; healthy: number; failed: number; overdue: number; isHalted: boolean };
+  causes: Cause[];
   /** The number of places in each wave. */
   waves: number[];
   sites: Site[];

@@ -13,9 +13,9 @@ from pathlib import Path
 from common import ROOT, output
 from nextest import ONE_BUILD, OPERATOR, Workspace
 
-TEST_PROGRAMS_MAX = 98
+TEST_PROGRAMS_MAX = 99
 # Code and constants of the unoptimized program, which compile time and the size of a release follow.
-PROGRAM_MIB_MAX = 205
+PROGRAM_MIB_MAX = 209
 DECODING_CRATES = {"skep_api", "skep_state"}
 # Other crates may decode these API types as fields of their own messages: none holds more than a few plain fields.
 SMALL_TYPES = {
@@ -29,7 +29,7 @@ SMALL_TYPES = {
 
 # Text where a type belongs, in the code of these crates: the pattern, and the count that only goes down.
 UNTYPED = {
-    "errors that are a String": ("*", r"Result<.*, String>", 734),
+    "errors that are a String": ("*", r"Result<.*, String>", 728),
     "JSON paths": ("deploy", r'[\w)\]]\["|\.pointer(_mut)?\(', 383),
     "JSON paths of plans and pulls": ("deploy-p*", r'[\w)\]]\["|\.pointer(_mut)?\(', 87),
     "searches in messages": ("*", r"(message|problem|to_string\(\))\)?\s*\.(contains|starts_with|ends_with)\(", 37),

@@ -61,6 +61,7 @@ def proofs() -> list[Slice]:
         from_release(tests("site-lives", "--test operations --run-ignored only site::life", 14, "SKEP_SEED=$SEED SKEP_LIVES=2")),
         tests("endurance", "--test operations --run-ignored only site::endurance", 11, "SKEP_MINUTES=10"),
         from_release(tests("upgrade", "--test operations --run-ignored only site::upgrade", 5)),
+        from_release(tests("released-fleet", "--test images --run-ignored only office::released", 2)),
         tests("compose-days", "--test operations --run-ignored only site::stacks", 10, "SKEP_SEED=$SEED"),
         tests("dashboard-personas", "--test operations dashboard_operations --test-threads 2", 12, "PERSONAS=0,1,2,3"),
         tests("policy-pairs", "-p skep-net-kernel --run-ignored only", 6),

@@ -42,16 +42,16 @@ describe("a site", () => {
 
 /** @param {Task} task */
 async function findsProblems({ page, isAdmin, look }) {
-  await sees(page, ".attention li", /shop\/db.*keeps crashing: exited with code 3/);
+  await sees(page, ".attention li", "service db of stack shop: keeps crashing: exited with code 3");
   await sees(page, ".groups li", /web.*waiting until db is healthy/);
   assert.match(await skep("stack services shop"), /waiting until db is healthy/);
   assert.deepEqual(await page.locator(".groups h3").allInnerTexts(), isAdmin ? ["shop", "wiki"] : ["shop"]);
-  await sees(page, ".attention", /shop\/db.*shop\/web/);
-  await agreesWithStatus(page, isAdmin ? "" : "shop/");
+  await sees(page, ".attention", /db of stack shop.*web of stack shop/);
+  await agreesWithStatus(page, isAdmin ? "" : "stack shop");
   if (isAdmin) await sees(page, ".attention li", "BackupSchedule nightly: its last attempt has failed");
   assert.equal(/wiki|nightly/.test(await answer(page, "overview")), isAdmin);
   await look("overview");
-  await activate(page, "link", /shop\/web:/);
+  await activate(page, "link", /service web of stack shop:/);
   await sees(page, ".callout", "db to be healthy");
   await sees(page, "tr", "waiting until db is healthy");
 }
@@ -90,16 +90,26 @@ async function seesFleet({ page, isAdmin, look }) {
   await sees(page, "h1", "Overview");
   if (!isAdmin) {
     assert.equal(await page.locator("aside a", { hasText: "Fleet" }).count(), 0);
+    assert.match(await answer(page, "account", { "skep-site": "0/york" }), /Forbidden/);
     return assert.match(await answer(page, "fleet?channel=0"), /Forbidden/);
   }
   await openView(page, "Fleet");
   const printed = await skep(`fleet status --channel ${SITE}/stores`).catch(({ stdout }) => stdout.trim());
-  await sees(page, ".callout", printed.split("\n").at(-1));
+  await sees(page, ".callout", printed.split("\n").at(-1).replaceAll("`", ""));
   await sees(page, ".waves", /1Done.*2Halted.*3Waiting0 of 2 sites/);
   await sees(page, "tr:first-child", `york${MARKUP}Failed`);
   await sees(page, "tr", /leedsHealthyshop.*Healthy0.18.01\/1.* ago/);
   await sees(page, "tr", /bathWaiting.*never/);
+  await sees(page, ".causes", `1 failing deployment/till: container till has exited with code 3${MARKUP}york`);
+  await sees(page, ".causes", "1 overdue no report in timehull");
   await look("fleet");
+  await page.locator(".causes").getByRole("link", { name: "york" }).click();
+  await sees(page, ".callout", /A read-only copy of site york, .* old/);
+  await openView(page, "Pods");
+  await sees(page, "tr", "till-of-york");
+  await look("copy");
+  await activate(page, "link", "Back to the fleet");
+  await sees(page, "h1", "Fleet");
 }
 
 /** @param {Task} task */
@@ -204,7 +214,8 @@ async function openObject(page, resource, name) {
 }
 
 /** The server's answer to a query of the page's user, for all namespaces. @param {Page} page @param {string} query */
-async function answer(page, query) {
-  const headers = { authorization: `Bearer ${await page.evaluate(() => localStorage.getItem("skep-token"))}` };
+async function answer(page, query, more = {}) {
+  const token = await page.evaluate(() => localStorage.getItem("skep-token"));
+  const headers = { ...more, authorization: `Bearer ${token}` };
   return (await fetch(new URL(`api/${query}`, page.url()), { headers })).text();
 }

@@ -11,6 +11,23 @@ impl Application {
             .map(ApplicationObject::key)
     }
 
+    /// This application, and then all that descend from it, parents first.
+    pub fn family<'a>(&'a self, find: &dyn Fn(&ObjectKey) -> Option<&'a Self>) -> Vec<&'a Self> {
+        let mut family = vec![self];
+        let mut seen = std::collections::BTreeSet::from([self.metadata.key()]);
+        let mut next = 0;
+        while let Some(&parent) = family.get(next) {
+            family.extend(
+                parent
+                    .children()
+                    .filter(|key| seen.insert(key.clone()))
+                    .filter_map(|key| find(&key)),
+            );
+            next += 1;
+        }
+        family
+    }
+
     /// True for the entry of an Application other than this one: a root may list itself.
     pub fn is_child(&self, object: &ApplicationObject) -> bool {
         object.is_of(Kind::Application) && object.key() != self.metadata.key()

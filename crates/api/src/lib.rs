@@ -92,6 +92,9 @@ pub use time::{MicroTime, Time};
 pub use version_range::VersionRange;
 pub use wire::{Struct, StructError};
 
+/// Stands for a text that a support bundle, or the copy of a site, leaves out.
+pub const MASKED: &str = "[removed]";
+
 /// True if the field has its default value, and is therefore not serialized.
 pub(crate) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()

@@ -28,7 +28,7 @@ impl SigningKey {
     }
 
     /// DER in Base64, as `cosign sign-blob` writes it.
-    pub(crate) fn sign(&self, message: &[u8]) -> Result<String> {
+    pub fn sign(&self, message: &[u8]) -> Result<String> {
         let signature = self
             .0
             .sign(message)

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use skep_api::SourceStatus;
 
-use crate::{site_report::SiteReport, sync_condition::Reason};
+use crate::sync_condition::Reason;
 
 /// The first pause after a failure; it doubles up to the source's interval.
 const RETRY_MIN: Duration = Duration::from_secs(5);
@@ -69,14 +69,11 @@ impl Memory {
         }
     }
 
-    /// Puts a revision that keeps failing into a site's report.
-    pub(crate) fn amend(&self, report: &mut SiteReport) {
-        if let Some(unapplied) = &self.unapplied
-            && unapplied.attempts >= ATTEMPTS_BEFORE_REPORT
-        {
-            report.revision.clone_from(&unapplied.revision);
-            report.rejection.clone_from(&unapplied.cause);
-        }
+    /// A revision that keeps failing, and why, for a site's report.
+    pub fn failing(&self) -> Option<(String, String)> {
+        let unapplied = self.unapplied.as_ref()?;
+        (unapplied.attempts >= ATTEMPTS_BEFORE_REPORT)
+            .then(|| (unapplied.revision.clone(), unapplied.cause.clone()))
     }
 
     /// The age up to which an earlier poll is reused.

@@ -7,7 +7,10 @@ use std::{collections::BTreeMap, path::PathBuf};
 use serde::{Deserialize, Deserializer, Serialize};
 use skep_api::{ApplicationSource, FromValue, SourceType, Time};
 
-use crate::site_report::SiteReport;
+use crate::{
+    Access,
+    site::{Answer, SiteWork},
+};
 
 /// One line of JSON on the standard input of the process, which ends when that is closed.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -36,8 +39,10 @@ pub struct PullSpec {
     /// The locations that the source's files may name besides its own, as entries of `skep.io/allow-sources`: those of the namespace,
     /// or `*` if the account is an administrator.
     pub allowed_sources: Vec<String>,
-    /// For the channel, if the source names a site.
-    pub report: Option<SiteReport>,
+    /// True at a site of a channel that has rejected its last revision, or rolled it back.
+    pub has_refused: bool,
+    /// In place of `work`, for a source that names a site.
+    pub site_work: Option<Box<SiteWork>>,
     /// For the process alone; it keeps a revision there that waits for its window.
     pub directory: PathBuf,
     /// `None` only asks what the source offers.
@@ -75,17 +80,6 @@ pub struct PullWork {
     pub supersedes: bool,
 }
 
-/// The way to the API, as the source's ServiceAccount.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Access {
-    /// An `https://` URL.
-    pub server: String,
-    /// In PEM.
-    pub ca: String,
-    /// A bearer token.
-    pub token: String,
-}
-
 /// The standard output of a process that has succeeded. Any other writes its causes to standard error.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PullResponse {
@@ -100,6 +94,8 @@ pub struct PullResponse {
 pub enum Outcome {
     /// A revision, or the references of a repository; nothing for a directory without bundles.
     Offered(String),
+    /// A site's report or errands are done; with the channel's answer.
+    Answered(Answer),
     /// The revision is ready for the window.
     Fetched,
     /// The revision waits for the upgrade of skep that it has started; with the upgrade's progress.

@@ -8,6 +8,32 @@ use crate::protocol::PullSpec;
 
 type Texts = BTreeMap<String, String>;
 
+/// Why a reference of a source leads nowhere.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages explain the variants")]
+pub enum ReferenceError {
+    #[error("spec.source.{field}: there is no {title} in {namespace}")]
+    NoObject {
+        field: String,
+        title: String,
+        namespace: String,
+    },
+    #[error(
+        "spec.source.helm.valuesFrom: the {title} has no key {key}: add it, or name another in valuesKey"
+    )]
+    NoValues { title: String, key: String },
+    #[error(
+        "spec.source.decryptionSecretName: the Secret {0} has no key that ends in .agekey: create it with --from-file=age.agekey=FILE"
+    )]
+    NoAgeKey(String),
+    #[error("the key {key} of the {title}: {problem}")]
+    NoText {
+        title: String,
+        key: String,
+        problem: String,
+    },
+}
+
 /// The objects of an application's namespace.
 struct References<'a, 'b> {
     namespace: &'a str,
@@ -21,22 +47,43 @@ struct Config {
 }
 
 impl PullSpec {
+    /// Adds the credentials alone: a site reports also while its values are missing.
+    ///
+    /// # Errors
+    /// As [`Self::resolve`].
+    pub fn resolve_login<'b>(
+        &mut self,
+        lookup: &dyn Fn(Kind, &str) -> Option<&'b Object>,
+    ) -> Result<(), ReferenceError> {
+        let references = References {
+            namespace: &self.namespace,
+            lookup,
+        };
+        self.credentials = references
+            .secret("secretName", &self.source.secret_name)?
+            .unwrap_or_default();
+        self.credentials.remove("webhook");
+        Ok(())
+    }
+
     /// Adds the source's credentials, values, variables and keys. `lookup` finds an object of the application's namespace by its name.
     ///
     /// # Errors
     /// If an object or a key is missing, or is no text.
-    pub fn resolve<'b>(&mut self, lookup: &dyn Fn(Kind, &str) -> Option<&'b Object>) -> Result<(), String> {
+    pub fn resolve<'b>(
+        &mut self,
+        lookup: &dyn Fn(Kind, &str) -> Option<&'b Object>,
+    ) -> Result<(), ReferenceError> {
+        // A site without a link has no logins.
+        if self.source.snapshot.is_empty() {
+            self.resolve_login(lookup)?;
+        }
         let source = &self.source;
         let references = References {
             namespace: &self.namespace,
             lookup,
         };
-        // A site without a link has no logins.
         if source.snapshot.is_empty() {
-            self.credentials = references
-                .secret("secretName", &source.secret_name)?
-                .unwrap_or_default();
-            self.credentials.remove("webhook");
             let name = source.chart.as_ref().map_or("", |chart| &chart.secret_name);
             let shared = (source.chart.is_some() && !source.has_tree()).then(|| self.credentials.clone());
             self.chart_credentials = references
@@ -73,12 +120,12 @@ impl PullSpec {
 
 impl References<'_, '_> {
     /// `None` if the field names no Secret.
-    fn secret(&self, field: &str, name: &str) -> Result<Option<Texts>, String> {
+    fn secret(&self, field: &str, name: &str) -> Result<Option<Texts>, ReferenceError> {
         let found = self.find(field, ConfigKind::Secret, name, name.is_empty())?;
         found.as_ref().map(Config::texts).transpose()
     }
 
-    fn values(&self, reference: &ValuesReference) -> Result<Option<String>, String> {
+    fn values(&self, reference: &ValuesReference) -> Result<Option<String>, ReferenceError> {
         let key = reference.key();
         match self.find(
             "helm.valuesFrom",
@@ -87,23 +134,21 @@ impl References<'_, '_> {
             reference.optional,
         )? {
             Some(config) if config.data.contains_key(key) => config.text(key).map(Some),
-            Some(config) if !reference.optional => Err(format!(
-                "spec.source.helm.valuesFrom: the {} has no key {key}: add it, or name another in valuesKey",
-                config.title
-            )),
+            Some(config) if !reference.optional => Err(ReferenceError::NoValues {
+                title: config.title,
+                key: key.to_owned(),
+            }),
             _ => Ok(None),
         }
     }
 
-    fn age_keys(&self, name: &str) -> Result<Vec<String>, String> {
+    fn age_keys(&self, name: &str) -> Result<Vec<String>, ReferenceError> {
         let Some(mut texts) = self.secret("decryptionSecretName", name)? else {
             return Ok(Vec::new());
         };
         texts.retain(|key, _| key.ends_with(".agekey"));
         if texts.is_empty() {
-            return Err(format!(
-                "spec.source.decryptionSecretName: the Secret {name} has no key that ends in .agekey: create it with --from-file=age.agekey=FILE"
-            ));
+            return Err(ReferenceError::NoAgeKey(name.to_owned()));
         }
         Ok(texts.into_values().collect())
     }
@@ -114,7 +159,7 @@ impl References<'_, '_> {
         kind: ConfigKind,
         name: &str,
         is_optional: bool,
-    ) -> Result<Option<Config>, String> {
+    ) -> Result<Option<Config>, ReferenceError> {
         let kind = Kind::from(kind);
         let title = format!("{} {name}", kind.as_str());
         let data = match (self.lookup)(kind, name) {
@@ -130,10 +175,11 @@ impl References<'_, '_> {
                 .collect(),
             _ if is_optional => return Ok(None),
             _ => {
-                return Err(format!(
-                    "spec.source.{field}: there is no {title} in {}",
-                    self.namespace
-                ));
+                return Err(ReferenceError::NoObject {
+                    field: field.to_owned(),
+                    title,
+                    namespace: self.namespace.to_owned(),
+                });
             }
         };
         Ok(Some(Config { title, data }))
@@ -141,15 +187,19 @@ impl References<'_, '_> {
 }
 
 impl Config {
-    fn texts(&self) -> Result<Texts, String> {
+    fn texts(&self) -> Result<Texts, ReferenceError> {
         self.data
             .keys()
             .map(|key| Ok((key.clone(), self.text(key)?)))
             .collect()
     }
 
-    fn text(&self, key: &str) -> Result<String, String> {
+    fn text(&self, key: &str) -> Result<String, ReferenceError> {
         let text = yaml::decode(&self.data[key]).map(|text| text.to_string());
-        text.map_err(|problem| format!("the key {key} of the {}: {problem}", self.title))
+        text.map_err(|problem| ReferenceError::NoText {
+            title: self.title.clone(),
+            key: key.to_owned(),
+            problem,
+        })
     }
 }

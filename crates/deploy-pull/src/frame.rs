@@ -54,15 +54,29 @@ pub fn connect(
     namespace: &str,
     reporter: Arc<dyn Reporter>,
 ) -> anyhow::Result<Context> {
+    connect_as("pull", directory, access, namespace, reporter)
+}
+
+/// As [`connect`], with a name for the context that people see.
+///
+/// # Errors
+/// If its config cannot be written.
+pub fn connect_as(
+    name: &str,
+    directory: &Path,
+    access: &Access,
+    namespace: &str,
+    reporter: Arc<dyn Reporter>,
+) -> anyhow::Result<Context> {
     let cluster =
         json!({ "server": access.server, "certificate-authority-data": BASE64_STANDARD.encode(&access.ca) });
     let config = json!({
         "apiVersion": "v1",
         "kind": "Config",
-        "clusters": [{ "name": "pull", "cluster": cluster }],
-        "users": [{ "name": "pull", "user": { "token": access.token } }],
-        "contexts": [{ "name": "pull", "context": { "cluster": "pull", "user": "pull", "namespace": namespace } }],
-        "current-context": "pull",
+        "clusters": [{ "name": name, "cluster": cluster }],
+        "users": [{ "name": name, "user": { "token": access.token } }],
+        "contexts": [{ "name": name, "context": { "cluster": name, "user": name, "namespace": namespace } }],
+        "current-context": name,
     });
     let path = directory.join("config");
     skep_sys::file::replace(

@@ -11,6 +11,7 @@ mod install;
 mod process;
 mod record;
 mod reporter;
+mod site;
 mod source;
 mod upgrade;
 mod work;

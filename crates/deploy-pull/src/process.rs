@@ -11,7 +11,7 @@ use skep_deploy_pull_plan::{Access, Outcome, PullResponse, PullSpec, Work};
 use crate::{
     frame,
     reporter::{QuietReporter, hide_all, redact},
-    source,
+    site, source,
     work::work_in_cluster,
 };
 
@@ -32,12 +32,16 @@ pub async fn run() -> anyhow::Result<String> {
         .context("this command is for servers: `skep app sync` has a source pulled")?;
     limit(&spec)?;
     source::prepare_directory(&spec.directory)?;
-    let response = match &spec.work {
-        None => source::offer(&spec).await.map(|offer| PullResponse {
+    let response = match (&spec.work, &spec.site_work) {
+        (_, Some(work)) => Box::pin(site::run(&spec, work)).await.map(|answer| PullResponse {
+            outcome: Outcome::Answered(answer),
+            warnings: Vec::new(),
+        }),
+        (None, None) => source::offer(&spec).await.map(|offer| PullResponse {
             outcome: Outcome::Offered(offer),
             warnings: Vec::new(),
         }),
-        Some((work, access)) => {
+        (Some((work, access)), None) => {
             // An offer reads none of them. Its errors have to name the site, whose name is often a value too.
             hide_all(secrets_of(&spec));
             let _temporary = temporary_directory(&spec)?;

@@ -74,7 +74,7 @@ fn overrules(latest: &Upgrade, bundle: &Bundle) -> bool {
             latest.status.phase,
             UpgradePhase::Waiting | UpgradePhase::Complete
         )
-        && latest.metadata.creation_timestamp >= skep_deploy::bundle::created(bundle)
+        && latest.metadata.creation_timestamp >= bundle.created()
 }
 
 /// Rejects a delta that leaves a newer skep out, as its base has that.

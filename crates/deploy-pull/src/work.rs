@@ -16,7 +16,7 @@ use skep_deploy_pull_plan::{Outcome, PullSpec, PullWork, Work, short_revision};
 
 use crate::{
     install::Pull,
-    source::{self, Fetched, Fetcher, Store, Unacceptable},
+    source::{self, Fetched, Fetcher, Store, Unacceptable, Unusable},
     upgrade::upgrade_to,
 };
 
@@ -85,6 +85,7 @@ async fn pull(ctx: &Context, spec: &PullSpec, work: &PullWork, app: Application)
         Err(error) if error.is::<Unacceptable>() => {
             return Ok(Outcome::Rejected(error.root_cause().to_string()));
         }
+        Err(error) if error.is::<Unusable>() => return Ok(Outcome::Unapplied(one_line(&error))),
         fetched => fetched?,
     };
     if let Err(error) = check_age(signed_at, not_before, &app) {
@@ -93,7 +94,9 @@ async fn pull(ctx: &Context, spec: &PullSpec, work: &PullWork, app: Application)
     if let Fetched::Bundles(chain) = &fetched
         && source.upgrade_skep
         && may_switch
-        && let Some(outcome) = upgrade_to(ctx, chain).await?
+        && let Some(outcome) = upgrade_to(ctx, chain)
+            .await
+            .or_else(|error| outcome_of(error).map(Some))?
     {
         return Ok(outcome);
     }

@@ -89,7 +89,8 @@ impl Code {
             | Self::WorkloadDegraded
             | Self::WorkloadStarting
             | Self::ContainerCrashing
-            | Self::ApplicationFailing => Duration::from_mins(5),
+            | Self::ApplicationFailing
+            | Self::SiteDegraded => Duration::from_mins(5),
             _ => Duration::from_secs(25),
         }
     }
@@ -275,6 +276,21 @@ codes! {
     ExportLosingData: Warning,
         "A TelemetryExport drops data, or its receiver refuses it.",
         "Describe it.";
+    ChannelUnreadable: Warning,
+        "The directory of a --dashboard-channel cannot be read, so nothing is known of its sites.",
+        "Mount it, or correct the flag.";
+    RolloutHalted: Warning,
+        "The rollout of a channel's last release is halted.",
+        "Publish a corrected bundle, or run `skep fleet resume` or `skep fleet withdraw`.";
+    SiteFailing: Critical,
+        "The release has failed at a site of a channel, or the site reports a critical finding.",
+        "`skep fleet status --channel DIR --site NAME` has the cause.";
+    SiteOverdue: Warning,
+        "A site of a channel has not reported in time.",
+        "Check its power and link, or collect its stick. For a site that is often off, run `skep fleet site --overdue`.";
+    SiteDegraded: Warning,
+        "A site of a channel reports another finding or drift, or two clusters report under its name.",
+        "`skep fleet status --channel DIR --site NAME` has the details.";
     ReceiverFailing: Warning,
         "A receiver of findings is set up wrongly, or three deliveries in a row have failed.",
         "`skep status notify NAME` sends a test.";

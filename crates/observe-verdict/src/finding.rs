@@ -55,6 +55,10 @@ pub enum Subject<'a> {
     Server(&'a str),
     /// A receiver of findings, by its name.
     Receiver(&'a str),
+    /// A channel, by its name.
+    Channel(&'a str),
+    /// A site, by the name of its channel and its own.
+    Site(&'a str, &'a str),
     /// An object.
     Object(Kind, ObjectKey),
 }
@@ -76,6 +80,8 @@ impl Finding {
         let (subject, machine, object) = match subject {
             Subject::Cluster => ("cluster".to_owned(), String::new(), None),
             Subject::Receiver(name) => (format!("{RECEIVER}{name}"), String::new(), None),
+            Subject::Channel(name) => (format!("channel/{name}"), String::new(), None),
+            Subject::Site(channel, name) => (format!("site/{channel}/{name}"), String::new(), None),
             // A server that no other can join has no name.
             Subject::Server("") => ("server".to_owned(), String::new(), None),
             Subject::Server(name) => (format!("server/{name}"), name.to_owned(), None),

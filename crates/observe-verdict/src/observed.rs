@@ -30,7 +30,7 @@ pub struct Observed {
     pub claims: BTreeMap<ObjectKey, Space>,
     /// The end of each machine's certificate, by a subject such as `node n1`.
     pub certificates: Vec<(String, Time)>,
-    /// The findings that need a parser of certificates.
+    /// The findings that need a parser of certificates, or the files of a channel.
     pub parsed: Vec<Finding>,
 }
 

@@ -61,7 +61,7 @@ pub use offline::{
     Recovered, SnapshotSummary, check_home, holds_cluster, inspect, recover, restore, seal_home,
     sealing_keys, service_range, survey,
 };
-pub use run::{Ready, Running, run};
+pub use run::{Ready, Running, run, run_copy};
 pub use seal::{Opener, key_file, label_of};
 pub use skep_access::{audit::Policy as AuditPolicy, oidc::OidcConfig};
 pub use skep_controllers::{Rebalancing, Scoring};

@@ -21,12 +21,26 @@ pub(crate) struct Replica {
     /// The evidence of this server's parts.
     pub evidence: Ledger,
     pub clock: std::sync::Mutex<crate::clock::StepDetector>,
+    /// Set if this server only shows the copy of a site.
+    pub copy: Option<skep_deploy_fleet::copy::OpenedCopy>,
 }
 
 impl Replica {
     /// The clock, for whoever deletes by it.
     pub(crate) fn read_clock(&self) -> skep_api::steady_clock::Reading {
         skep_sys::Locked::locked(&self.clock).read(crate::clock::now())
+    }
+
+    /// # Errors
+    /// If this server only shows the copy of a site.
+    pub(crate) fn check_is_live(&self) -> Result<(), Failure> {
+        match &self.copy {
+            Some(copy) => Err(Failure::Denied(format!(
+                "{}: `skep fleet ask` sends a request there",
+                copy.notice(now())
+            ))),
+            None => Ok(()),
+        }
     }
 
     /// True while this server is the leader.

@@ -129,13 +129,13 @@ pub(crate) fn apply(simulation: &mut Simulation, mut object: Object) -> StepResu
     write(simulation, change)
 }
 
-fn describe(causes: &[FieldError]) -> String {
+pub(crate) fn describe(causes: &[FieldError]) -> String {
     let causes: Vec<String> = causes.iter().map(ToString::to_string).collect();
     causes.join("; ")
 }
 
 /// Creates the object's namespace if it does not exist.
-fn ensure_namespace(simulation: &mut Simulation, key: &ObjectKey) -> StepResult {
+pub(crate) fn ensure_namespace(simulation: &mut Simulation, key: &ObjectKey) -> StepResult {
     let name = ObjectKey::cluster(&key.namespace);
     if key.namespace.is_empty() || simulation.state.get::<Namespace>(&name).is_some() {
         return Ok(());

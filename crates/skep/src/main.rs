@@ -7,6 +7,7 @@ mod stderr;
 mod args;
 mod cli;
 mod commands;
+mod copy;
 mod daemon;
 mod data_directory;
 mod operation;
@@ -39,6 +40,9 @@ fn main() -> ExitCode {
     skep_pki::install_crypto();
     if operation::is_requested() {
         return operation::run().unwrap_or_else(|error| skep_cli::exit_code(&error));
+    }
+    if let Some(directory) = copy::requested() {
+        return copy::run(directory).unwrap_or_else(|error| skep_cli::exit_code(&error));
     }
     let cli = match Cli::from_args() {
         Ok(cli) => cli,

@@ -129,22 +129,33 @@ pub fn restore(
     config: &StoreConfig,
     successor: Successor,
 ) -> Result<Summary, OpenError> {
-    let member = &config.member;
-    let seal = Seal::new(config.vault.clone());
     let (head, state) = snapshot::load(file, &Seal::new(opens).or_clear()).map_err(of_copy)?;
     let file_summary = summary(file, &head, &state)?;
-    let end = head.meta.last_log_id.unwrap_or_else(|| log_id(1, 1));
     let origin = match successor {
         Successor::SameCluster => Origin::later(&head.cluster_id),
         Successor::NewCluster => None,
     };
-    let identity = Identity::of(origin.unwrap_or_else(Origin::new_cluster), member.id).sealed(seal.label());
+    create(config, origin.unwrap_or_else(Origin::new_cluster), &head, &state)?;
+    Ok(file_summary)
+}
+
+/// Creates a new single-server cluster with this state, in an empty directory. Blocks.
+///
+/// # Errors
+/// If the directory is not empty, or cannot be written.
+pub fn seed(config: &StoreConfig, state: &State) -> Result<(), OpenError> {
+    create(config, Origin::new_cluster(), &Head::default(), state)
+}
+
+fn create(config: &StoreConfig, origin: Origin, head: &Head, state: &State) -> Result<(), OpenError> {
+    let seal = Seal::new(config.vault.clone());
+    let end = head.meta.last_log_id.unwrap_or_else(|| log_id(1, 1));
+    let identity = Identity::of(origin, config.member.id).sealed(seal.label());
     let mut directory = Directory::create(&config.dir, identity.clone())?;
     let log = open_log(&directory, &seal)?;
-    begin_with(&directory, &seal, &log, (&head, &state, end), member)?;
+    begin_with(&directory, &seal, &log, (head, state, end), &config.member)?;
     log.close();
-    directory.set_identity(identity)?;
-    Ok(file_summary)
+    directory.set_identity(identity)
 }
 
 impl crate::Store {

@@ -46,7 +46,7 @@ mod vault;
 mod watch;
 mod witness;
 
-pub use archive::{ExportError, Successor, Summary, inspect, label_of, load, recover, restore};
+pub use archive::{ExportError, Successor, Summary, inspect, label_of, load, recover, restore, seed};
 pub use config::{BackupConfig, DiskDelay, Start, StoreConfig};
 pub use directory::{holds_data, is_in_use, is_sealed_with};
 pub use error::{MembershipError, OpenError, ProposeError, ReadError, ResealError, SnapshotError};

@@ -21,8 +21,13 @@ pub(crate) fn opened(format: u32) -> Cluster {
     kinds.dedup();
     let listed = cluster.ok(&["get", &kinds.join(","), "-o", "json"]);
     let mut found = serde_json::from_str::<Value>(&listed).expect("JSON")["items"].take();
-    // Each of these is added to every cluster by a later format: a Service, and two classes.
-    let added = [(u32::MAX, "kubernetes"), (8, "local-path"), (14, "replicated")];
+    // Each of these is added by a later release: a Service, the key of a site, and two classes.
+    let added = [
+        (u32::MAX, "kubernetes"),
+        (u32::MAX, "skep.site.shop"),
+        (8, "local-path"),
+        (14, "replicated"),
+    ];
     let added = Vec::from_iter(
         added
             .into_iter()

@@ -270,6 +270,10 @@ marks! {
     BACKUP_BEFORE_RELEASE = "skep.io/backup-before-release", Annotation, &["Application"], Name, Author, [Commands];
     /// For the number of a release, the schedule and the backup that have its last data.
     RELEASE_BACKUPS = "skep.io/release-backups", Annotation, &["Application"], Json, Author, [Commands];
+    /// What a site's reports contain besides its release and health: `findings`, `state` or `logs`, each with those before it.
+    SHARE = "skep.io/share", Annotation, &["Application"], Text, Author, [Servers, Commands];
+    /// The requests that a site takes from its channel: `logs`, `support-bundle`, `restart` and `backup`.
+    ACCEPT = "skep.io/accept", Annotation, &["Application"], List, Author, [Commands];
     /// The kind of Flux that it was converted from.
     CONVERTED_FROM = "skep.io/converted-from", Label, &["Application"], Text, Author, [Commands];
     /// Further images that a bundle takes along for it.

@@ -83,7 +83,34 @@ pub fn json_schema(kind: Kind) -> Value {
     }
 }
 
+/// Copies the times, amounts and choices of a document into its masked twin, which could not be read without them.
+pub fn unmask_typed(kind: Kind, masked: &mut Value, plain: &Value) {
+    of(kind).unmask(masked, plain);
+}
+
 impl Shape {
+    fn unmask(&self, masked: &mut Value, plain: &Value) {
+        match (self, masked) {
+            (Self::Struct(shape), masked) => shape.unmask(masked, plain),
+            (Self::Map(shape), Value::Object(entries)) => {
+                entries
+                    .iter_mut()
+                    .for_each(|(key, entry)| shape.unmask(entry, &plain[key]));
+            }
+            (Self::List(shape), Value::Array(items)) => {
+                items
+                    .iter_mut()
+                    .enumerate()
+                    .for_each(|(index, item)| shape.unmask(item, &plain[index]));
+            }
+            (Self::Time | Self::Quantity, masked) => masked.clone_from(plain),
+            (Self::Choice(choices), masked) if choices.iter().any(|choice| *plain == choice.value) => {
+                masked.clone_from(plain);
+            }
+            _ => {}
+        }
+    }
+
     /// The meaning of `null` as an entry of a mapping or list, or `None` if it has none. Kubernetes reads `key:` as the
     /// empty text, and an amount as 0.
     pub(crate) fn nothing(&self) -> Option<Value> {
@@ -126,6 +153,14 @@ impl Shape {
 }
 
 impl Struct {
+    fn unmask(&self, masked: &mut Value, plain: &Value) {
+        for (name, value) in masked.as_object_mut().into_iter().flatten() {
+            if let Some(field) = self.fields.get(name) {
+                field.shape.unmask(value, &plain[name]);
+            }
+        }
+    }
+
     /// As [`Shape::fill`]. Fields that are `null` stay so: they are not set.
     pub(crate) fn fill(&self, fields: &mut Map<String, Value>) {
         for (name, value) in fields {

@@ -28,6 +28,7 @@ pub(crate) struct SupportBundleArgs {
 /// If it cannot be written.
 pub(crate) async fn run(args: SupportBundleArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
     let options = Options {
+        machine: true,
         output: args.output,
         logs: args.logs,
     };

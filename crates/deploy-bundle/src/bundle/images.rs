@@ -1,5 +1,7 @@
 //! A bundle as a source of images.
 
+use std::collections::BTreeSet;
+
 use async_trait::async_trait;
 use skep_image_registry::{
     ByteStream, CopyOptions, Descriptor, Digest, Error, Manifest, Plan, Reference, Result, Source,
@@ -21,6 +23,24 @@ impl Bundle {
             plans.push(Plan::read(self, &image.name, &options).await?);
         }
         Ok(plans)
+    }
+
+    /// True if a cluster with the images and programs of `base` has all that this delta leaves out.
+    pub async fn builds_on(&self, base: &Self) -> Result<bool> {
+        let layers = |plans: Vec<Plan>| {
+            BTreeSet::from_iter(plans.iter().flat_map(|plan| &plan.blobs).map(|blob| blob.digest))
+        };
+        let present = layers(base.plans().await?);
+        let is_there = |digest: &Digest| self.stored_blob(*digest).is_some() || present.contains(digest);
+        let can_be_had = |digest: &Digest| {
+            is_there(digest)
+                || self
+                    .patches
+                    .get(digest)
+                    .is_some_and(|patch| patch.inputs().iter().all(is_there))
+        };
+        let has_programs = self.base_with_programs().is_none() || self.contents.tools == base.contents.tools;
+        Ok(has_programs && layers(self.plans().await?).iter().all(can_be_had))
     }
 
     pub(crate) fn stored_blob(&self, digest: Digest) -> Option<&Member> {

@@ -93,9 +93,20 @@ impl Bundle {
         self.id
     }
 
+    /// True if one of these keys has signed it.
+    pub fn is_signed_by(&self, keys: &[PublicKey]) -> bool {
+        self.read_unverified(SUMS)
+            .is_ok_and(|sums| self.check_signature(&sums, keys).is_ok())
+    }
+
     /// `NAME@ID`, by which sources and channels name it.
     pub fn revision(&self) -> String {
         format!("{}@{}", self.contents.name, self.id.hex())
+    }
+
+    /// When it was made, by the clock of the machine that has signed it.
+    pub fn created(&self) -> Option<skep_api::Time> {
+        self.contents.created.parse().ok()
     }
 
     /// The bytes of its file, or of all parts.

@@ -31,3 +31,13 @@ pub(crate) struct Diff {
     /// A blob of this bundle.
     pub(crate) patch: Digest,
 }
+
+impl Patch {
+    /// The layers that it reads.
+    pub(crate) fn inputs(&self) -> Vec<Digest> {
+        match self {
+            Self::Diff(diff) => diff.bases.iter().map(|base| base.digest).collect(),
+            Self::Splice(splice) => splice.used_inputs().iter().map(|input| input.digest).collect(),
+        }
+    }
+}

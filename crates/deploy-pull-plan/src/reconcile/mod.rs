@@ -61,8 +61,6 @@ enum State {
 struct Config {
     spec: Arc<PullSpec>,
     settings: String,
-    /// True at a site of a channel that has rejected its last revision, or rolled it back.
-    has_refused: bool,
 }
 
 /// A revision that is to be installed.
@@ -181,14 +179,7 @@ impl<'a> Reconcile<'a> {
         }
     }
 
-    fn poll(&self, memory: &mut Memory, mut spec: PullSpec, settings: String, now: Now) -> Transition {
-        let has_refused = spec
-            .report
-            .as_ref()
-            .is_some_and(|report| !report.rejection.is_empty());
-        if let Some(report) = &mut spec.report {
-            memory.amend(report);
-        }
+    fn poll(&self, memory: &mut Memory, spec: PullSpec, settings: String, now: Now) -> Transition {
         let check = self.app.metadata.annotations.get(ApplicationSource::CHECK);
         let last = self.app.status.source.as_ref();
         // Whoever has just written the source has often just pushed to it.
@@ -204,14 +195,7 @@ impl<'a> Reconcile<'a> {
             spec: spec.clone(),
             since: now.monotonic.checked_sub(age).unwrap_or(now.monotonic),
         };
-        (
-            State::Polling(Config {
-                spec,
-                settings,
-                has_refused,
-            }),
-            action,
-        )
+        (State::Polling(Config { spec, settings }), action)
     }
 
     /// The objects are compared also while a revision waits or is refused.

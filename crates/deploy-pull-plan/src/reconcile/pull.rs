@@ -37,11 +37,15 @@ impl Reconcile<'_> {
         now: Now,
     ) -> Transition {
         // A revision that the source has withdrawn, as a halted channel does, no longer waits for the window.
-        memory.fetched.take_if(|fetched| match &offer {
-            Offer::Revision(revision) => *revision != fetched.revision,
+        let is_withdrawn = |own: &str| match &offer {
+            Offer::Revision(revision) => revision != own,
             Offer::Absent(_) => !self.source.channel.is_empty(),
             Offer::Failed(_) => false,
-        });
+        };
+        memory.fetched.take_if(|fetched| is_withdrawn(&fetched.revision));
+        memory
+            .unapplied
+            .take_if(|unapplied| is_withdrawn(&unapplied.revision));
         let fetched = memory
             .fetched
             .clone()
@@ -99,7 +103,7 @@ impl Reconcile<'_> {
         let upgrades = |settings: &str| settings.ends_with("-upgrade");
         // The upgrade of skep may have been the cause.
         let drops_upgrade = upgrades(&self.status.settings) && !upgrades(&config.settings);
-        config.has_refused
+        config.spec.has_refused
             && !self.is_forced
             && !drops_upgrade
             && *revision == self.status.revision
@@ -203,7 +207,7 @@ impl Reconcile<'_> {
                 });
                 return Some(sync_condition);
             }
-            Outcome::Fetched | Outcome::Offered(_) | Outcome::Compared { .. } => {
+            Outcome::Fetched | Outcome::Offered(_) | Outcome::Answered(_) | Outcome::Compared { .. } => {
                 memory.fetched = Some(fetched);
                 return None;
             }

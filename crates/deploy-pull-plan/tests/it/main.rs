@@ -3,4 +3,5 @@
 mod dependencies;
 mod references;
 mod revision;
+mod site;
 mod step;

@@ -21,7 +21,8 @@ fn resolved(source: &str) -> Result<PullSpec, String> {
         objects
             .iter()
             .find(|object| object.kind() == kind && name == "site")
-    })?;
+    })
+    .map_err(|error| error.to_string())?;
     Ok(spec)
 }
 

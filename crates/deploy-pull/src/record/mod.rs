@@ -16,6 +16,7 @@ use skep_deploy::{
     bundle::{Inventory, create::Sources},
     chart::{helm::Helm, private_directory},
 };
+use skep_deploy_bundle::{Preview, Rendered};
 use skep_deploy_pull_plan::PullSpec;
 use skep_image_registry::NamedImages;
 
@@ -40,6 +41,7 @@ struct Recorder<'a> {
     /// Those of all sources.
     objects: Vec<Value>,
     inventory: Inventory,
+    preview: Preview,
     dependencies: BTreeSet<ObjectKey>,
     decrypts: bool,
 }
@@ -89,6 +91,7 @@ pub async fn record_sources(
         pending: Vec::new(),
         objects: Vec::new(),
         inventory: Inventory::default(),
+        preview: Preview::default(),
         dependencies: BTreeSet::new(),
         decrypts: false,
     };
@@ -108,6 +111,7 @@ pub async fn record_sources(
         layout,
         objects: recorder.objects,
         inventory: recorder.inventory,
+        preview: recorder.preview,
         decrypts: recorder.decrypts,
         scratch,
     })
@@ -186,6 +190,14 @@ impl Recorder<'_> {
             self.writer.add(&spec.namespace, key, entry)?;
         }
         self.decrypts |= !app.source.decryption_secret_name.is_empty();
+        self.preview.applications.push(Rendered {
+            key: app.key.clone(),
+            namespace: app.source.namespace_or(&spec.namespace).to_owned(),
+            account: app.source.service_account_name.clone(),
+            objects: found
+                .as_deref()
+                .and_then(|objects| preview::for_rehearsal(&spec, objects)),
+        });
         let objects = found.unwrap_or_default();
         self.inventory
             .add(&app.key, &objects, app.source.namespace_or(&spec.namespace));

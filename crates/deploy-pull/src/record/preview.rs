@@ -3,8 +3,9 @@
 use std::path::Path;
 
 use anyhow::{Context as _, bail};
-use serde_json::Value;
-use skep_api::SourceType;
+use serde_json::{Value, json};
+use skep_api::{SourceType, stack::STACK};
+use skep_client::Header;
 use skep_deploy::{chart::helm::Helm, stack::project::load_confined};
 use skep_deploy_compose::Options;
 use skep_deploy_pull_plan::PullSpec;
@@ -49,6 +50,33 @@ pub(super) async fn objects(
     lfs::refuse_pointers(&objects)?;
     check_images(&objects)?;
     Ok(Some(objects))
+}
+
+/// The objects without the data of ConfigMaps and Secrets. `None` if they depend on a site: for its values or keys, or as a stack.
+pub(super) fn for_rehearsal(spec: &PullSpec, objects: &[Value]) -> Option<Vec<Value>> {
+    let has_site_values = spec.values.is_some()
+        || spec.values_from.iter().any(Option::is_some)
+        || spec.variables != spec.source.substitute;
+    let reduced = |object: &Value| {
+        let header = Header::of(object);
+        let mut object = object.clone();
+        let fields = object.as_object_mut()?;
+        if matches!(header.kind(), "ConfigMap" | "Secret" | "CustomResourceDefinition") {
+            let metadata = json!({"name": header.name(), "namespace": header.namespace()});
+            return Some(
+                json!({"apiVersion": header.api_version(), "kind": header.kind(), "metadata": metadata}),
+            );
+        }
+        // With a key, any object may be one that was decrypted.
+        let is_plain =
+            spec.age_keys.is_empty() && !fields.contains_key("sops") && header.label(STACK).is_none();
+        is_plain.then_some(object)
+    };
+    objects
+        .iter()
+        .map(reduced)
+        .collect::<Option<_>>()
+        .filter(|_| !has_site_values)
 }
 
 fn compose(spec: &PullSpec, root: &Path) -> anyhow::Result<Vec<Value>> {

@@ -2,38 +2,56 @@
 
 use std::{fs, path::Path};
 
-use anyhow::{Context as _, bail};
-use skep_deploy::bundle::created;
+use anyhow::Context as _;
 use skep_deploy_bundle::{Bundle, Trust};
-use skep_deploy_pull_plan::PullSpec;
+use skep_deploy_fleet::channel::stick::{Files, read_at_most};
+use skep_deploy_pull_plan::{PullSpec, site::Answer};
+
+use super::Unusable;
 
 /// The most files that are opened.
 const BUNDLES_MAX: usize = 100;
 
 /// `NAME@ID` of the newest bundle; empty if there is none.
 pub(super) fn offer(spec: &PullSpec) -> anyhow::Result<String> {
-    let bundles = all(spec)?;
+    let bundles = all(spec, None)?;
     Ok(bundles.last().map(Bundle::revision).unwrap_or_default())
 }
 
 pub(super) fn find(spec: &PullSpec, revision: &str) -> anyhow::Result<Vec<Bundle>> {
-    let mut bundles = all(spec)?;
+    let mut bundles = all(spec, Some(revision).filter(|_| !spec.source.site.is_empty()))?;
+    let bases = answer_on_stick(spec).bases;
     let mut chain = Vec::new();
     let mut next = bundles.iter().position(|bundle| bundle.revision() == revision);
     while let Some(index) = next {
         let bundle = bundles.swap_remove(index);
-        next = bundle
+        let base = bundle
             .contents()
             .since
             .as_ref()
-            .and_then(|base| bundles.iter().position(|other| other.id() == base.id));
+            .map(|base| bases.get(&bundle.id().hex()).cloned().unwrap_or(base.id.hex()));
+        next = base.and_then(|base| bundles.iter().position(|other| other.id().hex() == base));
         chain.insert(0, bundle);
     }
     anyhow::ensure!(
         !chain.is_empty(),
-        "the directory has no such bundle that fits spec.source.path and its keys"
+        Unusable("the directory has no such bundle that fits spec.source.path and its keys".to_owned())
     );
     Ok(chain)
+}
+
+/// The files of the site on a channel's stick.
+pub(crate) fn stick(spec: &PullSpec) -> Files<'_> {
+    Files {
+        directory: Path::new(&spec.source.folder),
+        site: &spec.source.site,
+    }
+}
+
+/// Empty on a stick that a channel of 1.0.0 has written.
+pub(crate) fn answer_on_stick(spec: &PullSpec) -> Answer {
+    let json = read_at_most(&stick(spec).answer(), Answer::BYTES_MAX).unwrap_or_default();
+    serde_json::from_slice(&json).unwrap_or_default()
 }
 
 /// For the names of this application's bundles.
@@ -43,13 +61,13 @@ pub(super) fn pattern(spec: &PullSpec) -> anyhow::Result<glob::Pattern> {
 }
 
 /// Also for the answer of an automounted directory without its device.
-pub(super) fn is_absent(error: &std::io::Error) -> bool {
+pub(crate) fn is_absent(error: &std::io::Error) -> bool {
     error.kind() == std::io::ErrorKind::NotFound || error.raw_os_error() == Some(nix::libc::ENODEV)
 }
 
 /// The signed bundles of this application, oldest first. The pattern is matched against the signed name, so that a renamed
-/// bundle of another application does not take this one's place.
-fn all(spec: &PullSpec) -> anyhow::Result<Vec<Bundle>> {
+/// bundle of another application does not take this one's place. Once the `offered` revision is among them, others do not matter.
+fn all(spec: &PullSpec, offered: Option<&str>) -> anyhow::Result<Vec<Bundle>> {
     let directory = Path::new(&spec.source.folder);
     let keys = super::public_keys(spec)?;
     let wanted = pattern(spec)?;
@@ -90,9 +108,13 @@ fn all(spec: &PullSpec) -> anyhow::Result<Vec<Bundle>> {
         }
     }
     // This bundle may be the newest one, and the site would stay behind without a word.
-    if let Some(refusal) = refusals.first() {
-        bail!("{refusal}; nothing is installed while that file is in the directory");
+    let has_offered = bundles.iter().any(|bundle| Some(&*bundle.revision()) == offered);
+    if let Some(refusal) = refusals.first().filter(|_| !has_offered) {
+        return Err(Unusable(format!(
+            "{refusal}; nothing is installed while that file is in the directory"
+        ))
+        .into());
     }
-    bundles.sort_by_key(|bundle| (created(bundle), bundle.contents().since.is_some()));
+    bundles.sort_by_key(|bundle| (bundle.created(), bundle.contents().since.is_some()));
     Ok(bundles)
 }

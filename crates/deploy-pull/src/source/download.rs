@@ -16,6 +16,7 @@ use skep_image_registry::digest_of;
 use tokio::time::timeout;
 
 use super::{
+    Unusable,
     login::Login,
     web::{self, STALL_TIMEOUT, header},
 };
@@ -63,14 +64,13 @@ pub(super) async fn bundle(
         fs::write(&complete, "")?;
     }
     let bundle = Bundle::open(&partial, Trust::Keys(&super::public_keys(spec)?));
-    bundle.map_err(|error| {
-        anyhow::anyhow!(
-            "{}",
+    Ok(bundle.map_err(|error| {
+        Unusable(
             error
                 .to_string()
-                .replace(&*partial.to_string_lossy(), "the bundle")
+                .replace(&*partial.to_string_lossy(), "the bundle"),
         )
-    })
+    })?)
 }
 
 async fn download(spec: &PullSpec, url: &str, expected: Option<&str>, path: &Path) -> anyhow::Result<()> {
@@ -86,14 +86,15 @@ async fn download(spec: &PullSpec, url: &str, expected: Option<&str>, path: &Pat
         length = 0;
     }
     file.set_len(length)?;
-    let disk = nix::sys::statvfs::statvfs(path)?;
-    let free = disk.blocks_available().saturating_mul(disk.fragment_size());
+    let free = free_bytes(path)?;
     // The server's log may be on the same disk, and the nodes' registry needs the layers once more.
     ensure!(
         total.saturating_sub(length) <= free / 2,
-        "the bundle has {}, more than half of the room in {}: make room, or set TMPDIR for the server",
-        size(total),
-        spec.directory.parent().unwrap_or(path).display()
+        Unusable(format!(
+            "the bundle has {}, more than half of the room in {}: make room, or set TMPDIR for the server",
+            size(total),
+            spec.directory.parent().unwrap_or(path).display()
+        ))
     );
     let cut = "the download was cut off, and goes on with the next attempt";
     while let Some(frame) = timeout(STALL_TIMEOUT, response.frame()).await.context(cut)? {
@@ -104,6 +105,11 @@ async fn download(spec: &PullSpec, url: &str, expected: Option<&str>, path: &Pat
     }
     ensure!(length == total, "{cut}");
     Ok(file.sync_all()?)
+}
+
+pub(crate) fn free_bytes(path: &Path) -> nix::Result<u64> {
+    let disk = nix::sys::statvfs::statvfs(path)?;
+    Ok(disk.blocks_available().saturating_mul(disk.fragment_size()))
 }
 
 fn whole_length(response: &Response<Incoming>) -> anyhow::Result<u64> {

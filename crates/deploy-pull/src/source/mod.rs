@@ -3,10 +3,10 @@
 //! Nothing that arrives is trusted: sizes are bounded, signatures checked, and no link leads out of a tree.
 
 mod advertisement;
-mod channel;
+pub(crate) mod channel;
 mod chart;
 mod chart_index;
-mod directory;
+pub(crate) mod directory;
 mod download;
 mod fetcher;
 mod git;
@@ -27,13 +27,13 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use skep_api::{Application, ApplicationSource, PublicKey, Time};
-use skep_deploy::bundle::created;
 use skep_deploy::lost_images::has_lost_images;
 use skep_deploy_bundle::Bundle;
 use skep_deploy_pull_plan::PullSpec;
 
 use self::login::Login;
 pub(crate) use self::{
+    download::free_bytes,
     fetcher::Fetcher,
     store::{Store, persist},
     tree::{BYTES_MAX, Budget},
@@ -51,6 +51,12 @@ pub(crate) enum Fetched {
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub(crate) struct Unacceptable(String);
+
+/// A bundle that has arrived or could, and that this cluster cannot take as it is set up now. Unlike a lost link, that counts as an
+/// attempt to apply it.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub(crate) struct Unusable(String);
 
 /// Creates a directory, or checks that it is this user's alone: its parent is open to all.
 ///
@@ -72,7 +78,6 @@ pub(crate) fn prepare_directory(directory: &Path) -> anyhow::Result<()> {
 }
 
 /// The revision that the source offers now; for a Git repository, its references; for a chart alone, a listing.
-/// A channel gets the spec's report.
 ///
 /// # Errors
 /// If the source is away, refuses, or has nothing.
@@ -82,8 +87,6 @@ pub(crate) async fn offer(spec: &PullSpec) -> anyhow::Result<String> {
         _ if source.has_tree() => offer_of_tree(spec, Login::of(spec)).await,
         Some(chart) => chart::offer(spec, chart, Login::of_chart(spec)).await,
         None if !source.bundle.is_empty() => download::offer(spec).await,
-        None if !source.channel.is_empty() => channel::offer(spec).await,
-        None if !source.site.is_empty() => channel::offer_on_stick(spec),
         None => directory::offer(spec),
     }
 }
@@ -106,7 +109,7 @@ pub(crate) async fn fetch(
             "channel" => channel::fetch(spec, revision, app, has_lost_images(ctx).await).await?,
             _ => vec![download::fetch(spec, revision).await?],
         };
-        let signed_at = chain.last().and_then(created);
+        let signed_at = chain.last().and_then(Bundle::created);
         return Ok((Fetched::Bundles(chain), signed_at));
     }
     if let Some(chart) = &source.chart {
@@ -162,7 +165,7 @@ fn renew(directory: &Path) -> anyhow::Result<()> {
     Ok(fs::create_dir(directory)?)
 }
 
-fn public_keys(spec: &PullSpec) -> anyhow::Result<Vec<PublicKey>> {
+pub(crate) fn public_keys(spec: &PullSpec) -> anyhow::Result<Vec<PublicKey>> {
     Ok(spec
         .source
         .keys

@@ -195,13 +195,3 @@ impl<'a> Transfer<'a> {
         })
     }
 }
-
-/// When a bundle was made, by the clock of the machine that has signed it.
-pub fn created(bundle: &Bundle) -> Option<skep_api::Time> {
-    bundle
-        .contents()
-        .created
-        .parse::<jiff::Timestamp>()
-        .ok()
-        .map(skep_api::Time::from)
-}

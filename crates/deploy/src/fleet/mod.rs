@@ -1,17 +1,13 @@
-//! Deploys one release to many clusters, in waves: by pushing it, or through a [`channel`] that they follow.
+//! Deploys one release to many clusters, in waves, by pushing it.
 
-pub mod channel;
 mod release;
-mod waves;
 
 use futures::{StreamExt, stream};
 use skep_api::StringMap;
 use skep_client::{Context, errors::one_line};
+use skep_deploy_fleet::waves::{self, WaveSize};
 
-pub use self::{
-    release::{Files, Release},
-    waves::WaveSize,
-};
+pub use self::release::{Files, Release};
 use crate::release::InstallOptions;
 
 /// A cluster of the fleet.

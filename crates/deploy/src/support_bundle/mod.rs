@@ -16,7 +16,7 @@ use skep_proto::{InfoRequest, LogsRequest, SummaryRequest};
 use skep_sys::file::{Draft, Durability, Mode};
 use tokio::process::Command;
 
-use self::redact::Redactor;
+pub use self::redact::Redactor;
 
 /// For each request and each program.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -46,6 +46,8 @@ pub struct Options {
     pub output: PathBuf,
     /// Adds the last lines of each container's log.
     pub logs: bool,
+    /// Adds the journal and the settings of the machine that this runs on.
+    pub machine: bool,
 }
 
 /// The archive while it is written.
@@ -80,11 +82,13 @@ pub async fn write(ctx: &Context, options: &Options) -> anyhow::Result<usize> {
         archive.add("cluster.yaml", &yaml::to_string(&about))?;
         archive.add_cluster(ctx, options.logs).await?;
     }
-    ctx.note("reading this machine");
+    if options.machine {
+        ctx.note("reading this machine");
+    }
     if !archive.knows_secrets {
         ctx.warn("the cluster's Secrets could not all be read, and so are not masked in messages and in this machine's journal");
     }
-    for (name, command) in MACHINE {
+    for (name, command) in MACHINE.into_iter().filter(|_| options.machine) {
         if let Some(text) = archive.attempt(command, printed(command)).await {
             archive.add(&format!("machine/{name}.txt"), &archive.redactor.text(&text))?;
         }
@@ -232,7 +236,11 @@ async fn about(ctx: &Context) -> anyhow::Result<Value> {
     }))
 }
 
-async fn summary(ctx: &Context) -> anyhow::Result<Value> {
+/// The answer to `skep status`.
+///
+/// # Errors
+/// If the user may not see the whole cluster.
+pub async fn summary(ctx: &Context) -> anyhow::Result<Value> {
     let answer = ctx
         .metrics()
         .await?
@@ -243,7 +251,7 @@ async fn summary(ctx: &Context) -> anyhow::Result<Value> {
 }
 
 /// For each container that has run, and for its previous run.
-fn log_requests(pod: &Value) -> Vec<LogsRequest> {
+pub fn log_requests(pod: &Value) -> Vec<LogsRequest> {
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let lists = ["initContainerStatuses", "containerStatuses"].map(|list| pod["status"][list].as_array());
     let runs = |status: &Value| {
@@ -280,7 +288,10 @@ fn log_name(request: &LogsRequest) -> String {
 }
 
 /// Whole lines only: half of a secret would not be recognized.
-pub(crate) async fn log(ctx: &Context, request: LogsRequest) -> anyhow::Result<String> {
+///
+/// # Errors
+/// If the node does not answer, or has no such log.
+pub async fn log(ctx: &Context, request: LogsRequest) -> anyhow::Result<String> {
     let mut chunks = ctx.client().await?.logs(request).await?.into_inner();
     let mut bytes = Vec::new();
     while let Some(chunk) = chunks.message().await? {

@@ -11,8 +11,11 @@ use std::{
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use serde_json::{Value, json};
-
-const MASK: &str = "[removed]";
+use skep_api::{
+    MASKED as MASK,
+    marks::{Form, Mark, Type},
+    well_known::SELECTED_NODE,
+};
 
 /// Shorter values would mask parts of any text.
 const SECRET_BYTES_MIN: usize = 6;
@@ -53,7 +56,9 @@ const NAMES: [&str; 11] = [
 ];
 
 /// The annotations that keep their values, by prefix.
-const PLAIN_ANNOTATIONS: [&str; 3] = [
+const PLAIN_ANNOTATIONS: [&str; 5] = [
+    skep_api::marks::SHARE,
+    skep_api::marks::ACCEPT,
     "deployment.kubernetes.io/",
     "meta.helm.sh/",
     "kubernetes.io/ingress.class",
@@ -64,11 +69,11 @@ const SECRET_WORDS: [&str; 7] = ["PASS", "PWD", "SECRET", "TOKEN", "KEY", "CREDE
 
 /// The known secrets, by their first bytes.
 #[derive(Default)]
-pub(super) struct Redactor(HashMap<[u8; SECRET_BYTES_MIN], BTreeSet<String>>);
+pub struct Redactor(HashMap<[u8; SECRET_BYTES_MIN], BTreeSet<String>>);
 
 impl Redactor {
     /// Takes note of the values of a Secret, and of variables and settings that are named like secrets.
-    pub(super) fn learn(&mut self, object: &Value) {
+    pub fn learn(&mut self, object: &Value) {
         let data = object["data"]
             .as_object()
             .filter(|_| object["kind"] == "Secret")
@@ -155,12 +160,27 @@ impl Redactor {
     }
 
     /// Of an object whose kind skep does not know, only the metadata and the conditions stay.
-    pub(super) fn object(&self, mut object: Value, is_known: bool) -> Value {
+    pub fn object(&self, mut object: Value, is_known: bool) -> Value {
         if !is_known {
             let status = json!({ "conditions": object["status"]["conditions"] });
             object = json!({ "apiVersion": object["apiVersion"], "kind": object["kind"], "metadata": object["metadata"], "status": status });
         }
+        let plain = object.clone();
         self.value(&mut object);
+        if let Ok(kind) = skep_api::Object::kind_of(&plain) {
+            skep_api::schema::unmask_typed(kind, &mut object, &plain);
+        }
+        // These have only names and numbers, and the scheduler needs them.
+        let is_own_class = plain
+            .get("provisioner")
+            .is_some_and(|name| name == "skep.io/local" || name == "skep.io/replicated");
+        if let Some((masked, plain)) = object
+            .get_mut("parameters")
+            .zip(plain.get("parameters"))
+            .filter(|_| is_known && is_own_class)
+        {
+            masked.clone_from(plain);
+        }
         object
     }
 
@@ -180,6 +200,7 @@ impl Redactor {
                             let is_plain = |key: &str, text: &Value| {
                                 text == "true"
                                     || text == "false"
+                                    || is_plain_mark(key)
                                     || PLAIN_ANNOTATIONS.iter().any(|prefix| key.starts_with(prefix))
                             };
                             annotations
@@ -202,7 +223,7 @@ impl Redactor {
     }
 
     /// Masks the known secrets, and cuts each URL down to its scheme and host.
-    pub(super) fn text(&self, text: &str) -> String {
+    pub fn text(&self, text: &str) -> String {
         let mut masked = String::new();
         let mut rest = text;
         while let Some(first) = rest.chars().next() {
@@ -269,6 +290,17 @@ fn spellings(text: &str) -> impl Iterator<Item = String> + use<> {
     levels.take(4).chain(others)
 }
 
+/// True for those of skep's annotations that cannot hold a free text.
+fn is_plain_mark(key: &str) -> bool {
+    let is_plain = |mark: &Mark| {
+        matches!(
+            mark.value,
+            Type::Name | Type::Number | Type::Time | Type::Duration
+        )
+    };
+    key == SELECTED_NODE || Mark::find(Form::Annotation, key).is_some_and(is_plain)
+}
+
 fn is_secret(name: &str) -> bool {
     let name = name.to_uppercase();
     SECRET_WORDS.iter().any(|word| name.contains(word))
@@ -286,6 +318,21 @@ fn mask(value: &mut Value) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_masked_object_can_still_be_read() {
+        let mut redactor = Redactor::default();
+        redactor
+            .learn(&json!({ "kind": "Secret", "data": { "a": BASE64_STANDARD.encode("Retain\n2027-01") } }));
+        let metadata = json!({"name": "a", "creationTimestamp": "2027-01-05T00:00:00Z"});
+        let spec = json!({"persistentVolumeReclaimPolicy": "Retain", "storageClassName": "Retain"});
+        let volume = json!({"apiVersion": "v1", "kind": "PersistentVolume", "metadata": metadata, "spec": spec, "status": {"data": "Erased"}});
+        let mut expected = volume.clone();
+        expected["spec"]["storageClassName"] = MASK.into();
+        assert_eq!(redactor.object(volume, true), expected);
+        let limits = json!({"apiVersion": "v1", "kind": "LimitRange", "spec": {"limits": [{"default": {"cpu": "1"}}]}});
+        assert_eq!(redactor.object(limits.clone(), true), limits);
+    }
 
     #[test]
     fn known_secrets_and_the_credentials_of_urls_are_masked_in_any_text() {

@@ -37,6 +37,9 @@ use crate::failure::Failure;
 impl Authorizer {
     /// Decides on a request by this server's own state, and records the decision in the audit log.
     pub(crate) fn authorize(&self, caller: &Caller, request: &Attributes) -> Result<(), Failure> {
+        if !matches!(request.verb.as_str(), "get" | "list" | "watch") {
+            self.replica.check_is_live()?;
+        }
         let state = self.replica.view();
         let constraint = caller.constraint.as_ref();
         let decision = constraint

@@ -16,6 +16,11 @@ pub(super) fn read_fleet() -> Attributes {
     Attributes::path("get", "/dashboard/api/fleet")
 }
 
+/// The permission to read the copies of these sites.
+pub(super) fn read_copies() -> Attributes {
+    Attributes::path("get", "/dashboard/api/fleet/copies")
+}
+
 /// All that the page needs before its first view, so that it need not walk the API's discovery.
 pub(super) fn account(dashboard: &Dashboard, scope: &Scope<'_>, caller: &Caller) -> Value {
     let state = scope.state;
@@ -33,6 +38,8 @@ pub(super) fn account(dashboard: &Dashboard, scope: &Scope<'_>, caller: &Caller)
         "hasPassword": Password::of(state, &caller.user.name).is_some(),
         "namespaces": Vec::from_iter(namespaces),
         "channels": scope.allows(&read_fleet()).then(|| Vec::from_iter(channels)),
+        "opensCopies": scope.allows(&read_copies()),
+        "copy": dashboard.replica.copy.as_ref().map(|copy| json!({ "site": copy.name, "time": copy.time() })),
         "resources": Vec::from_iter(state.kinds().map(|kind| resource(scope, kind))),
     })
 }

@@ -6,6 +6,7 @@ mod account;
 mod attempts;
 mod body;
 mod code_flow;
+mod copies;
 mod draft;
 mod edit;
 mod files;
@@ -26,6 +27,7 @@ mod storage;
 use std::sync::Arc;
 
 use bytes::Bytes;
+pub(crate) use copies::{SITE_HEADER, relay_to_copy};
 use http::{HeaderName, HeaderValue, Method, StatusCode, header, request::Parts};
 use http_body_util::Full;
 use hyper::body::Incoming;
@@ -67,6 +69,7 @@ pub(crate) struct Dashboard {
     pub links: Links,
     pub manual: Manual,
     pub operations: Operations,
+    pub copies: copies::Copies,
     pub attempts: attempts::Attempts,
     pub known_networks: known_networks::KnownNetworks,
     pub config: DashboardConfig,

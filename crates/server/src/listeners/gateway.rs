@@ -97,13 +97,23 @@ impl Gateway {
             .as_ref()
             .map(|audit| audit.begin(&head, self.address));
         let trail = audited.as_ref().map(|audited| audited.trail.clone());
-        let response = self
+        let mut response = self
             .answer(destination, head, body, trail)
             .await
             .unwrap_or_else(|status| match destination {
                 Destination::Grpc => status.into_http(),
                 _ => ApiError::from(status).into_response(),
             });
+        if let Some(copy) = self
+            .handlers
+            .replica
+            .copy
+            .as_ref()
+            .filter(|_| destination == Destination::Rest)
+            && let Ok(warning) = format!("299 - {:?}", copy.notice(crate::clock::now())).try_into()
+        {
+            response.headers_mut().append(http::header::WARNING, warning);
+        }
         if let Some(audited) = &mut audited {
             audited.code = Some(status_of(&response).as_u16());
         }
@@ -184,6 +194,9 @@ impl Gateway {
     }
 
     fn route(&self, destination: Destination, request: Request<Incoming>) -> BoxFuture<'static, Response> {
+        if request.headers().contains_key(dashboard::SITE_HEADER) {
+            return dashboard::relay_to_copy(self.handlers.dashboard.clone(), request).boxed();
+        }
         match destination {
             Destination::Grpc => self
                 .routes

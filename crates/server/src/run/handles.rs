@@ -195,6 +195,7 @@ impl Handles {
                 self.authorizer.clone(),
                 self.tunneled.sender.clone(),
             ),
+            copies: Default::default(),
             attempts: Default::default(),
             known_networks: Default::default(),
             config: self.dashboard.clone(),

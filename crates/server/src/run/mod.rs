@@ -1,5 +1,6 @@
 //! Starts a server: checks its configuration, opens its listeners and its store, and runs its tasks.
 
+mod copy;
 mod handles;
 mod probes;
 mod routes;
@@ -9,12 +10,13 @@ use std::{path::PathBuf, pin::Pin, sync::Arc, time::Instant};
 
 use skep_api::Cidr;
 use skep_controllers::Settings;
+use skep_deploy_fleet::copy::OpenedCopy;
 use skep_pki::Keys;
 use skep_store::{Store, StoreConfig};
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
-pub use self::server::Ready;
+pub use self::{copy::run_copy, server::Ready};
 use self::{handles::Handles, server::Server};
 use crate::{
     ServerConfig, ServerError, clock,
@@ -38,11 +40,12 @@ pub type Running = Pin<Box<dyn Future<Output = Result<(), ServerError>> + Send>>
 /// If the configuration is invalid, the data directory cannot be used, an address is in use, the cluster refuses or has
 /// removed the server, or a task fails.
 pub fn run(config: ServerConfig, ready: oneshot::Sender<Ready>, shutdown: CancellationToken) -> Running {
-    Box::pin(serve(config, ready, shutdown))
+    Box::pin(serve(config, None, ready, shutdown))
 }
 
 async fn serve(
     config: ServerConfig,
+    mut copy: Option<OpenedCopy>,
     ready: oneshot::Sender<Ready>,
     shutdown: CancellationToken,
 ) -> Result<(), ServerError> {
@@ -71,6 +74,9 @@ async fn serve(
         .map(|home| Arc::new(Channels::new(home.tls.clone(), config.wire.clone())));
     let vault = seal::vault(&keys);
     let store = store_config(&config, home.as_deref(), peers.as_ref()).vault(vault.clone());
+    if let Some(copy) = &mut copy {
+        skep_store::seed(&store, &std::mem::take(&mut copy.contents.state))?;
+    }
     let store = Store::open(store).await?;
     seal::forget_old(&mut keys, &config.data_dir, &vault)?;
     let shutdown = shutdown.child_token();
@@ -82,6 +88,7 @@ async fn serve(
             shutdown: shutdown.clone(),
             evidence: skep_observe_evidence::Ledger::default(),
             clock: std::sync::Mutex::default(),
+            copy,
         }),
         identity: home.clone(),
         peers,

@@ -49,6 +49,8 @@ pub struct Ready {
     pub address: Option<SocketAddr>,
     /// The cluster's id, which never changes.
     pub cluster_id: String,
+    /// The CAs of its certificate, in PEM.
+    pub ca: String,
 }
 
 type Parts = JoinSet<(&'static str, io::Result<()>)>;
@@ -97,6 +99,7 @@ impl Server<'_> {
                         socket: self.config.socket.clone(),
                         address,
                         cluster_id: replica.store.cluster_id().to_owned(),
+                        ca: join::ca_bundle(replica).unwrap_or_default(),
                     };
                     // The receiver may have been dropped.
                     drop(ready.take().map(|ready| ready.send(where_to_find)));
@@ -115,6 +118,11 @@ impl Server<'_> {
 
     /// Gives a new cluster its first objects and its CA, before any request is answered.
     async fn found_cluster(&self) -> Result<(), ServerError> {
+        if self.handles.replica.copy.is_some() {
+            return join::found_single(&self.handles.membership)
+                .await
+                .map_err(bootstrap_failed);
+        }
         let Some(home) = self.home else {
             return prepare(&self.handles.membership).await;
         };
@@ -167,6 +175,10 @@ impl Server<'_> {
             sessions,
             ..
         } = &self.handles;
+        // The objects of a copy are another party's, and must not make this machine act.
+        if replica.copy.is_some() {
+            return parts;
+        }
         parts.spawn(part(
             "own-certificate",
             join::renew_credentials(membership.clone()),
@@ -215,6 +227,11 @@ impl Server<'_> {
             ),
         ));
         parts.spawn(part("notifications", verdict::notify(monitor.judge.clone())));
+        let channels = self.config.access.dashboard.channels.clone();
+        parts.spawn(part(
+            "channels",
+            verdict::watch_channels(monitor.judge.clone(), channels),
+        ));
         parts.spawn(part("history", history::record(self.handles.history.clone())));
         let directory = self.config.data_dir.clone();
         let wire = self.config.wire.clone();

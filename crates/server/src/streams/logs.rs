@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use skep_api::Time;
+use skep_deploy_fleet::copy::{LogName, OpenedCopy};
 use skep_proto::{LogChunk, LogsRequest, open_tunnel::Purpose, tunnel_up::Message};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -9,6 +11,7 @@ use tonic::Status;
 
 use super::{Target, failed, open_tunnel, target};
 use crate::{
+    clock::now,
     failure::Failure,
     streams::{
         self, Streams,
@@ -23,6 +26,9 @@ pub(crate) async fn logs(
 ) -> Result<ReceiverStream<Result<LogChunk, Status>>, Status> {
     let state = streams.replica.read(false).await?;
     let target = target::for_logs(&state, &named(&request), request.previous)?;
+    if let Some(copy) = &streams.replica.copy {
+        return Ok(from_copy(copy, &request, target)?);
+    }
     if let Some(answer) = streams::logs_elsewhere(&streams.agents, &state, &target.node, &request).await {
         return answer;
     }
@@ -39,6 +45,32 @@ pub(crate) async fn logs_here(
     let target = target::for_logs(&state, &named(&request), request.previous)?;
     drop(state);
     pull(streams, request, target).await
+}
+
+fn from_copy(
+    copy: &OpenedCopy,
+    request: &LogsRequest,
+    target: Target,
+) -> Result<ReceiverStream<Result<LogChunk, Status>>, Failure> {
+    let name = LogName {
+        namespace: target.namespace,
+        pod: target.pod,
+        container: target.container,
+        previous: request.previous,
+    };
+    let tail = request.tail_lines.and_then(|lines| usize::try_from(lines).ok());
+    let since = request
+        .since_seconds
+        .map(|seconds| Time::from_millis(now().as_millis().saturating_sub(seconds.saturating_mul(1000))));
+    let text = copy.contents.logs.read(&name, tail, since, request.timestamps).ok_or_else(|| {
+        Failure::BadRequest(format!("the copy of site {} lacks this log: the site has to share `logs`, or to be asked by `skep fleet ask`", copy.name))
+    })?;
+    let (out, chunks) = mpsc::channel(1);
+    out.try_send(Ok(LogChunk {
+        data: text.into_bytes(),
+    }))
+    .expect("the channel is empty");
+    Ok(ReceiverStream::new(chunks))
 }
 
 fn named(request: &LogsRequest) -> target::Named<'_> {

@@ -30,8 +30,16 @@ use futures::future::{BoxFuture, select_all};
 use skep_server_certificates::acme::dns01;
 use skep_server_secrets::LocalSources;
 
+pub(crate) use self::{
+    applications::{Puller, probe as pull_probe},
+    autoscaling::Autoscaling,
+    backups::{Backups, probe as backup_probe},
+    bootstrap::bootstrap,
+    controllers::Controllers,
+    journal::Journal,
+    runner::{Results, Runner},
+};
 use self::{
-    applications::Pulls,
     autoscaling::{NodeAutoscaling, PodAutoscaling, Provisioning},
     certificates::Certificates,
     checks::Checks,
@@ -42,15 +50,6 @@ use self::{
     secrets::SecretSync,
     signer::Signer,
     wireguard::Wireguard,
-};
-pub(crate) use self::{
-    applications::{Puller, probe as pull_probe},
-    autoscaling::Autoscaling,
-    backups::{Backups, probe as backup_probe},
-    bootstrap::bootstrap,
-    controllers::Controllers,
-    journal::Journal,
-    runner::{Results, Runner},
 };
 use crate::{images::Images, membership::Membership, network::Network, streams::Streams};
 
@@ -120,10 +119,10 @@ impl Leader {
             runner.run(PodAutoscaling(self.autoscaling.clone())),
             runner.run(Provisioning(self.autoscaling.clone())),
             runner.run(NodeAutoscaling(self.autoscaling.clone())),
-            runner.run(Pulls::new(
-                self.puller.clone(),
-                self.membership.identity.as_ref().map(|_| String::new()),
-            )),
+            Box::pin(
+                self.puller
+                    .run(runner, self.membership.identity.as_ref().map(|_| String::new())),
+            ),
             runner.run(Backups {
                 writer: self.controllers.writer.clone(),
                 images: self.images.clone(),

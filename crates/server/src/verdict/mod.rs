@@ -2,6 +2,7 @@
 //!
 //! Nothing here writes to the log, so all of it works without a quorum and with a full disk.
 
+mod channels;
 mod deliver;
 mod notifier;
 mod observe;
@@ -20,6 +21,7 @@ use tokio::time::Instant;
 
 use self::observe::{RollCall, observe};
 pub(crate) use self::{
+    channels::watch_channels,
     notifier::{notify, send_test},
     record::Record,
     testify::testify,
@@ -42,6 +44,8 @@ pub(crate) struct Judge {
     usage: Arc<Usage>,
     streams: Arc<Streams>,
     history: Mutex<History>,
+    /// About the sites of the channels that this server watches.
+    of_channels: Mutex<Vec<Finding>>,
     record: Record,
     started: Instant,
 }
@@ -64,6 +68,7 @@ impl Judge {
             usage: usage.clone(),
             streams: streams.clone(),
             history: Mutex::default(),
+            of_channels: Mutex::default(),
             record,
             started: Instant::now(),
         }
@@ -79,7 +84,12 @@ impl Judge {
             let mut observed = observe(&self.usage, &state, roll_call, now);
             let (parsed, own_expiries) = own_certificates::check(&state, now);
             observed.parsed = parsed;
-            let mut findings = findings(&state, &observed, now);
+            observed.parsed.extend(self.of_channels.locked().iter().cloned());
+            let mut findings = match &self.replica.copy {
+                // Only the site has had the evidence.
+                Some(copy) => copy.findings(now),
+                None => findings(&state, &observed, now),
+            };
             self.history
                 .locked()
                 .record(&mut findings, self.started.elapsed(), now);

@@ -183,7 +183,7 @@ fn stranded(simulation: &Simulation, lost: &BTreeSet<String>) -> Vec<Obstacle> {
 }
 
 /// The run time of a job is unknown: simulated ones would never end, and fill the cluster.
-fn suspend_cron_jobs(simulation: &mut Simulation) {
+pub(crate) fn suspend_cron_jobs(simulation: &mut Simulation) {
     let suspend = |cron_job: &CronJob| {
         let mut suspended = cron_job.clone();
         suspended.spec.suspend = true;

@@ -56,6 +56,7 @@ mod tests {
             socket: "/data/skep.sock".into(),
             address: Some("127.0.0.1:7443".parse().unwrap()),
             cluster_id: "c".into(),
+            ca: String::new(),
         };
         let agent = AgentConfig {
             node_name: "a".into(),

@@ -346,6 +346,7 @@ mod tests {
                 socket: "/s".into(),
                 address: None,
                 cluster_id: "c".into(),
+                ca: String::new(),
             };
             let _ = ready.send(address);
             let _ = receiver.await;

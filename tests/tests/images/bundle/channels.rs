@@ -57,7 +57,13 @@ impl Site for ControlPlane {
 
 impl Publisher {
     pub(super) fn open(host: &impl Host) -> Self {
+        Self::open_with(host, &skep_tests::skep_binary())
+    }
+
+    /// With `program` as its `skep`.
+    pub(super) fn open_with(host: &impl Host, program: &Path) -> Self {
         let workstation = Workstation::new();
+        workstation.ok(&format!("ln -sf {} bin/skep", program.display()));
         let address = host.address();
         let port = free_port();
         workstation.ok(&format!(
@@ -137,7 +143,7 @@ impl Publisher {
             .ok(&format!("skep fleet status --channel shop {flags} || true"))
     }
 
-    fn awaits(&self, summary: &str) {
+    pub(super) fn awaits(&self, summary: &str) {
         let began = Instant::now();
         eventually(summary, WITHIN, || {
             let status = self.status("");
@@ -197,6 +203,8 @@ fn a_site_that_cannot_apply_a_release_halts_it_and_a_second_cluster_of_its_name_
         &["north Failed", "configmap/own matches no manifest"],
     );
     publisher.at(&site, r#"skep patch secret own -p '{"data": null}'"#);
+    publisher.awaits("with 0 failed (it has failed at north)");
+    publisher.workstation.ok("skep fleet resume shop");
     publisher.awaits("1 of 2 healthy, 0 failed");
 
     let twins = [(); 2].map(|()| ControlPlane::on_loopback(1));

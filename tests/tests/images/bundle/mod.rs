@@ -13,6 +13,7 @@ mod engine_directory;
 mod install;
 mod kills;
 mod later_releases;
+mod office;
 mod pruning;
 mod pulls;
 mod removals;

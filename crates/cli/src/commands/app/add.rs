@@ -6,10 +6,10 @@ use anyhow::{Context as _, bail, ensure};
 use clap::{ArgGroup, Args};
 use serde_json::{Value, json};
 use skep_api::{
-    ApplicationReference, ApplicationSource, ChartSource, GitSource, Kind, ReleaseWindow, admit, yaml,
+    ApplicationReference, ApplicationSource, ChartSource, GitSource, Kind, ReleaseWindow, admit, marks, yaml,
 };
 use skep_client::{
-    Context, ResourceId,
+    Context, Header, ResourceId,
     documents::{self, Document},
     errors, reads,
     text::read_text,
@@ -19,6 +19,7 @@ use skep_deploy::{
     app::{self, check_name},
     apply::apply_strictly,
 };
+use skep_deploy_pull_plan::site::{Errand, Share};
 use skep_proto::Validation;
 
 use super::{
@@ -66,6 +67,12 @@ pub(super) struct AddArgs {
     /// This cluster's name in the channel; with --directory, on a stick of `skep fleet stick`
     #[arg(long, value_name = "NAME", conflicts_with_all = ["git", "oci", "bundle"])]
     site: Option<String>,
+    /// What the site's reports contain; each level includes those before it [default: findings; for an existing application, as it is]
+    #[arg(long, value_name = "LEVEL", requires = "site", value_parser = Share::NAMES)]
+    share: Option<String>,
+    /// The requests that the site takes from its channel [default: none; for an existing application, as it is]
+    #[arg(long, value_name = "REQUESTS", requires = "site", value_delimiter = ',', value_parser = Errand::OPTIONAL)]
+    accept: Vec<String>,
     /// A directory of the server with bundles, such as a mounted stick
     #[arg(long, visible_alias = "directory", value_name = "DIR", group = "source")]
     folder: Option<String>,
@@ -147,7 +154,10 @@ pub(super) struct AddArgs {
     dry_run: DryRunArgs,
 }
 
-pub(super) async fn run(args: AddArgs, ctx: &Context) -> anyhow::Result<()> {
+pub(super) async fn run(mut args: AddArgs, ctx: &Context) -> anyhow::Result<()> {
+    if args.site.is_some() && !args.dry_run.is_on() {
+        args.keep_sharing(ctx).await?;
+    }
     let manifests = args.manifests(ctx.namespace())?;
     if args.dry_run.is_on() {
         return output::write(&Vec::from_iter(manifests.iter().map(yaml::to_string)).join("---\n"));
@@ -267,6 +277,25 @@ fn reference(text: &str) -> ApplicationReference {
 }
 
 impl AddArgs {
+    /// A site that exists shares and accepts no more than before, unless it is told to.
+    async fn keep_sharing(&mut self, ctx: &Context) -> anyhow::Result<()> {
+        let id = ResourceId::new(Kind::Application, ctx.namespace(), &self.name);
+        let live = reads::find(ctx, &id).await?;
+        let stated = |mark| Header::of(live.as_ref()?).annotation(mark).map(str::to_owned);
+        if self.share.is_none() {
+            let level = if live.is_some() {
+                Share::Health
+            } else {
+                Share::Findings
+            };
+            self.share = stated(marks::SHARE).or_else(|| Some(level.name().to_owned()));
+        }
+        if self.accept.is_empty() {
+            self.accept.extend(stated(marks::ACCEPT));
+        }
+        Ok(())
+    }
+
     /// The Application is last.
     fn manifests(&self, namespace: &str) -> anyhow::Result<Vec<Value>> {
         let source = self.source()?;
@@ -274,6 +303,12 @@ impl AddArgs {
         let object = |version: &str, kind: &str, name: &str| json!({ "apiVersion": version, "kind": kind, "metadata": { "name": name, "namespace": namespace } });
         let mut app = object("skep.io/v1", "Application", name);
         app["spec"] = json!({ "source": source });
+        let accepted = Some(self.accept.join(",")).filter(|list| !list.is_empty());
+        for (mark, value) in [(marks::SHARE, self.share.clone()), (marks::ACCEPT, accepted)] {
+            if let Some(value) = value {
+                app["metadata"]["annotations"][mark] = value.into();
+            }
+        }
         if let Err(errors) = admit::decode(app.clone(), admit::Validation::Strict) {
             bail!(
                 "the source is invalid:{}",

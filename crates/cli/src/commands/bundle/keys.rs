@@ -73,6 +73,17 @@ impl TrustArgs {
     }
 }
 
+/// As [`signing_key`], for a signature that only a key which sites trust already can make.
+pub(crate) fn existing_signing_key(ctx: &Context, given: Option<&Path>) -> anyhow::Result<SigningKey> {
+    let default = default_public_key(ctx).with_file_name(PRIVATE);
+    ensure!(
+        given.is_some() || default.exists(),
+        "there is no {}: name the key that signs the releases with --key",
+        default.display()
+    );
+    signing_key(ctx, Some(given.unwrap_or(&default)))
+}
+
 /// Reads the given key, or else the default one, which its first use creates.
 pub(super) fn signing_key(ctx: &Context, given: Option<&Path>) -> anyhow::Result<SigningKey> {
     let default = std::path::absolute(ctx.config_path().with_file_name(PRIVATE))?;

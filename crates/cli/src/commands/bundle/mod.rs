@@ -11,7 +11,7 @@ use std::process::ExitCode;
 use clap::{Args, Subcommand};
 use skep_client::Context;
 
-pub(crate) use self::keys::TrustArgs;
+pub(crate) use self::keys::{TrustArgs, existing_signing_key};
 
 /// Arguments of `skep bundle`.
 #[derive(Args, Debug)]

@@ -1,19 +1,22 @@
-//! `skep fleet enroll`, `publish`, `serve` and `stick`: the commands for a channel's directory. None needs a cluster.
+//! `skep fleet enroll`, `serve` and `stick`: the ways between a channel's directory and its sites. None needs a cluster.
 
-use std::{net::SocketAddr, path::PathBuf, time::Duration};
+use std::{
+    net::SocketAddr,
+    path::{Path, PathBuf},
+};
 
 use anyhow::{Context as _, ensure};
 use clap::Args;
-use skep_api::duration;
-use skep_client::{Context, text::read_text};
-use skep_deploy::fleet::channel::{self, Channel, Rollout};
-use skep_deploy_pull_plan::short_revision;
+use skep_client::{Context, Meter, text::read_text};
+use skep_deploy_fleet::{
+    Channel,
+    channel::{self, stick::Observer},
+};
 use skep_http::ServerTls;
 use skep_sys::terminal;
 use tokio::net::TcpListener;
 
-use super::WaveArgs;
-use crate::{commands::bundle::TrustArgs, output};
+use crate::output;
 
 #[derive(Args, Debug)]
 pub(super) struct EnrollArgs {
@@ -24,27 +27,6 @@ pub(super) struct EnrollArgs {
     /// Remove the site instead, which frees its place in a wave
     #[arg(long)]
     remove: bool,
-}
-
-#[derive(Args, Debug)]
-pub(super) struct PublishArgs {
-    /// The channel's directory; it is created if it is missing
-    channel: PathBuf,
-    /// The bundle; the channel's last one again only changes the waves and gates
-    bundle: PathBuf,
-    #[command(flatten)]
-    trust: TrustArgs,
-    /// Sites that form a wave before the others
-    #[arg(long, value_name = "SITES", value_delimiter = ',')]
-    first: Vec<String>,
-    #[command(flatten)]
-    waves: WaveArgs,
-    /// Let no further site begin while more than this have failed
-    #[arg(long, value_name = "COUNT", default_value_t = 0)]
-    max_failures: usize,
-    /// How long each site of a wave has to report that it is healthy
-    #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = duration::parse)]
-    min_healthy: Duration,
 }
 
 #[derive(Args, Debug)]
@@ -106,33 +88,6 @@ pub(super) fn enroll(
     output::write(&format!("{token}\n"))
 }
 
-pub(super) async fn publish(args: PublishArgs, ctx: &Context) -> anyhow::Result<()> {
-    let bundle = args.trust.open(ctx, &args.bundle)?;
-    bundle.verify(ctx.meter("verified")).await?;
-    let mut first = args.first;
-    first.sort();
-    first.dedup();
-    let rollout = Rollout {
-        first,
-        waves: args.waves.sizes,
-        max_failures: args.max_failures,
-        min_healthy_seconds: args.min_healthy.as_secs(),
-    };
-    let channel = Channel::create(&args.channel)?;
-    channel.publish(&bundle, rollout, ctx.meter("copied"))?;
-    if channel.read()?.1.is_empty() {
-        ctx.warn(format_args!(
-            "the channel {} has no site yet: `skep fleet enroll` adds one",
-            channel.name()
-        ));
-    }
-    let revision = short_revision(&bundle.revision());
-    let directory = args.channel.display();
-    output::write(&format!(
-        "{revision} is published: `skep fleet status --channel {directory}` shows its progress\n"
-    ))
-}
-
 pub(super) async fn serve(args: &ServeArgs) -> anyhow::Result<()> {
     let channels = args
         .channels
@@ -177,6 +132,25 @@ pub(super) async fn serve(args: &ServeArgs) -> anyhow::Result<()> {
 
 pub(super) async fn stick(args: &StickArgs, ctx: &Context) -> anyhow::Result<()> {
     Channel::open(&args.channel)?
-        .exchange(ctx, &args.directory, &args.sites)
+        .exchange(&args.directory, &args.sites, &Printer(ctx))
         .await
+}
+
+struct Printer<'a>(&'a Context);
+
+impl Observer for Printer<'_> {
+    fn done(&self, line: &str) {
+        // The stick is complete also if nobody reads this.
+        self.0.print(&format!("{line}\n")).ok();
+    }
+
+    fn refused(&self, file: &Path, error: &anyhow::Error) {
+        self.0
+            .warn(format_args!("{} was left there: {error:#}", file.display()));
+    }
+
+    fn meter(&self, label: &str) -> Box<dyn FnMut(u64, u64)> {
+        let meter: Meter = self.0.meter(label);
+        Box::new(meter)
+    }
 }

@@ -2,19 +2,23 @@
 //! nothing of it or of each other. Sites that cannot be reached follow a channel instead.
 
 mod apply;
+mod ask;
 mod channel;
 mod contexts;
 mod diff;
 mod members;
+mod open;
+mod publish;
 mod release;
 pub(crate) mod reports;
 mod status;
+mod steer;
 
 use std::{path::PathBuf, process::ExitCode};
 
 use clap::{Args, Subcommand};
 use skep_client::Context;
-use skep_deploy::fleet::WaveSize;
+use skep_deploy_fleet::waves::WaveSize;
 
 /// Arguments of `skep fleet`.
 #[derive(Args, Debug)]
@@ -29,7 +33,9 @@ For sites that pull:
   skep fleet enroll shop/ store-12 >password
   skep fleet publish shop/ shop-2.bundle
   skep fleet serve shop/ --tls-cert tls.crt --tls-key tls.key
-  skep fleet status --channel shop/")]
+  skep fleet status --channel shop/
+  skep fleet open shop/ store-12 -- skep get pods -A
+  skep fleet ask shop/ --site store-12 restart releases/till")]
 pub(crate) struct FleetArgs {
     #[command(subcommand)]
     action: Action,
@@ -61,8 +67,20 @@ enum Action {
     Apply(apply::ApplyArgs),
     /// Add a site to a channel, and print its token
     Enroll(channel::EnrollArgs),
-    /// Put a bundle into a channel, from which its sites take it in waves
-    Publish(channel::PublishArgs),
+    /// Rehearse a bundle on the copies of a channel's sites, and have them take it in waves
+    Publish(publish::PublishArgs),
+    /// Let no further site of a channel get its last release
+    Halt(steer::HaltArgs),
+    /// Lift a halt; the failures so far no longer count
+    Resume(steer::ChannelArgs),
+    /// Take the last release out of a channel; sites that run it keep it
+    Withdraw(steer::ChannelArgs),
+    /// Keep sites on a release, or set when they are overdue
+    Site(steer::SiteArgs),
+    /// Serve the copy of a site, read-only, to a command or a browser
+    Open(open::OpenArgs),
+    /// Ask sites for logs, a support bundle, a restart or a backup, or to trust other keys
+    Ask(ask::AskArgs),
     /// Serve channels to their sites, and take the sites' reports
     Serve(channel::ServeArgs),
     /// Take the reports from a stick, and write releases to it for sites without a link
@@ -95,8 +113,34 @@ pub(crate) async fn run(args: FleetArgs, ctx: &Context) -> anyhow::Result<ExitCo
         Action::Diff(args) => Ok(diff::run(&args, ctx).await),
         Action::Apply(args) => apply::run(&args, ctx).await,
         Action::Enroll(args) => channel::enroll(&args).map(|()| ExitCode::SUCCESS),
-        Action::Publish(args) => channel::publish(args, ctx).await.map(|()| ExitCode::SUCCESS),
+        Action::Publish(args) => Box::pin(publish::run(args, ctx)).await,
+        Action::Halt(args) => steer::halt(&args).map(|()| ExitCode::SUCCESS),
+        Action::Resume(args) => steer::resume(&args).map(|()| ExitCode::SUCCESS),
+        Action::Withdraw(args) => steer::withdraw(&args).map(|()| ExitCode::SUCCESS),
+        Action::Site(args) => steer::sites(&args).map(|()| ExitCode::SUCCESS),
+        Action::Open(args) => Box::pin(open::run(&args)).await,
+        Action::Ask(args) => ask::run(&args, ctx),
         Action::Serve(args) => channel::serve(&args).await.map(|()| ExitCode::SUCCESS),
         Action::Stick(args) => channel::stick(&args, ctx).await.map(|()| ExitCode::SUCCESS),
+    }
+}
+
+/// The login of the person who runs the command.
+fn author() -> String {
+    let login = ["SUDO_USER", "USER"]
+        .into_iter()
+        .find_map(|name| std::env::var(name).ok());
+    login.unwrap_or_else(|| format!("user {}", nix::unistd::getuid()))
+}
+
+/// The first names, and the number of the rest.
+fn some_of<'a>(names: impl ExactSizeIterator<Item = &'a str>) -> String {
+    const SHOWN: usize = 5;
+    let more = names.len().saturating_sub(SHOWN);
+    let shown = Vec::from_iter(names.take(SHOWN)).join(", ");
+    if more > 0 {
+        format!("{shown} and {more} more")
+    } else {
+        shown
     }
 }

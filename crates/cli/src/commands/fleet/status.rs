@@ -13,6 +13,7 @@ use skep_proto::SummaryRequest;
 use super::{
     contexts::Labels,
     members::{MemberArgs, within},
+    reports::{self, Scope},
 };
 use crate::output::{self, Table};
 
@@ -23,6 +24,12 @@ pub(super) struct StatusArgs {
     /// Show the sites of this channel by their last reports, instead of querying the clusters
     #[arg(long, value_name = "DIR", conflicts_with = "selector")]
     channel: Option<std::path::PathBuf>,
+    /// Show all that this site of the channel has reported, and its requests
+    #[arg(long, value_name = "NAME", requires = "channel")]
+    site: Option<String>,
+    /// List only the channel's sites that fail, are overdue or have another problem
+    #[arg(long, requires = "channel", conflicts_with = "site")]
+    problems: bool,
     /// Output format
     #[arg(short, long, value_name = "FORMAT", value_parser = ["json", "yaml"])]
     output: Option<String>,
@@ -60,7 +67,12 @@ struct ClusterHealth {
 
 pub(super) async fn run(args: &StatusArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
     if let Some(directory) = &args.channel {
-        return Ok(u8::from(!super::reports::show(directory, args.output.as_deref())?).into());
+        let scope = match &args.site {
+            Some(name) => Scope::Site(name),
+            None if args.problems => Scope::Problems,
+            None => Scope::All,
+        };
+        return Ok(u8::from(!reports::show(directory, scope, args.output.as_deref())?).into());
     }
     let members = args.members.select(ctx)?;
     let rows = args

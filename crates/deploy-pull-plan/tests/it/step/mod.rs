@@ -9,8 +9,7 @@ use std::{
 
 use skep_api::{Application, ApplicationSource, Condition, ConditionStatus, ReleaseWindow, Time};
 use skep_deploy_pull_plan::{
-    Action, Memory, Now, Observation, Outcome, PullSpec, PullWork, Reconcile, Requeue, SiteReport,
-    SyncCondition, Work,
+    Action, Memory, Now, Observation, Outcome, PullSpec, PullWork, Reconcile, Requeue, SyncCondition, Work,
 };
 
 #[derive(Default)]
@@ -26,8 +25,8 @@ struct Site {
     /// True to stop the next pull.
     has_successor: bool,
     last_pull: Option<PullWork>,
-    /// Of the last poll.
-    report: SiteReport,
+    /// In the report of the last poll.
+    rejection: String,
     /// Of the last poll.
     age_max: Duration,
 }
@@ -55,10 +54,7 @@ impl Site {
         let rejection = self.app.status.source.clone().unwrap_or_default().failure;
         let spec = PullSpec {
             source: self.source.clone(),
-            report: Some(SiteReport {
-                rejection,
-                ..SiteReport::default()
-            }),
+            has_refused: !rejection.is_empty(),
             ..PullSpec::default()
         };
         Observation::Configured {
@@ -88,9 +84,10 @@ impl Site {
             lines.extend(step.discards_files.then(|| "discard".to_owned()));
             observation = match step.action {
                 Action::Configure => self.configure(),
-                Action::Poll { spec, since } => {
+                Action::Poll { since, .. } => {
                     lines.push("poll".to_owned());
-                    self.report = spec.report.clone().unwrap_or_default();
+                    let failure = app.status.source.clone().unwrap_or_default().failure;
+                    self.rejection = self.memory.failing().map_or(failure, |(_, cause)| cause);
                     self.age_max = now.monotonic - since;
                     Observation::Polled {
                         offer: offer.map(Arc::from).map_err(str::to_owned),
@@ -288,7 +285,7 @@ fn a_site_reports_a_revision_after_three_failures() {
     let mut site = Site::synced();
     for rejection in ["", "", "", "quota"] {
         site.reconcile(Ok("v2"), &[Outcome::Unapplied("quota".to_owned())]);
-        assert_eq!(site.report.rejection, rejection);
+        assert_eq!(site.rejection, rejection);
     }
 }
 

@@ -125,7 +125,7 @@ fn new_values_of_a_site_do_not_bring_a_rejected_bundle_back() {
         "poll, change values, discard, compare, 180s"
     );
     assert_eq!(site.reconcile(Ok("v2"), &[]), "poll, 180s");
-    assert_eq!(site.report.rejection, "no");
+    assert_eq!(site.rejection, "no");
 }
 
 #[test]

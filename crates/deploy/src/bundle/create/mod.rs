@@ -135,6 +135,7 @@ impl Packer {
         builder.add_file(MANIFESTS, Value::from(objects).to_string())?;
         if let Some(sources) = &sources {
             builder.add_file(Inventory::FILE, serde_json::to_vec(&sources.inventory)?)?;
+            sources.preview.add_to(&mut builder)?;
         }
         releases
             .into_iter()

@@ -19,6 +19,8 @@ pub struct Sources {
     pub objects: Vec<Value>,
     /// For the plan at a site.
     pub inventory: Inventory,
+    /// For rehearsals.
+    pub preview: skep_deploy_bundle::Preview,
     /// True if an application needs sops.
     pub decrypts: bool,
     /// Holds the layout.

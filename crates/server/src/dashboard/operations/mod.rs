@@ -13,7 +13,7 @@ mod jobs;
 pub(crate) mod probe;
 mod process;
 mod rights;
-mod scratch;
+pub(super) mod scratch;
 mod slots;
 mod uploads;
 
@@ -115,6 +115,10 @@ impl Operations {
 
     async fn query(&self, caller: &Caller, body: Incoming) -> Result<Value, ApiError> {
         let query: Query = self.parse(caller, body, QUERY_BYTES_MAX).await?;
+        // The repository of a copy's schedule is not this machine's to open.
+        if matches!(query, Query::Backups(_)) {
+            self.replica.check_is_live()?;
+        }
         let slot = take(
             &self.query_slots,
             self.authorize(caller, &rights::of_query(&query))?,
@@ -145,6 +149,7 @@ impl Operations {
     }
 
     async fn start(&self, caller: &Caller, id: &str, title: &str, body: Incoming) -> Result<Value, ApiError> {
+        self.replica.check_is_live()?;
         let id = Name::try_from(id.to_owned()).map_err(Failure::BadRequest)?;
         if let Ok(job) = self.jobs.get(&caller.user, &id) {
             return Ok(job.details());

@@ -16,10 +16,10 @@ const PREFIX: &str = "skep-dashboard-";
 const ABANDONED_AFTER: Duration = Duration::from_hours(13);
 
 /// A directory that is deleted when this is dropped.
-pub(super) struct Scratch(pub PathBuf);
+pub(in crate::dashboard) struct Scratch(pub PathBuf);
 
 impl Scratch {
-    pub(super) fn create() -> Result<Self, Failure> {
+    pub(in crate::dashboard) fn create() -> Result<Self, Failure> {
         let path = scratch_root().join(format!("{PREFIX}{}", uid()));
         DirBuilder::new().mode(0o700).create(&path).map_err(unusable)?;
         Ok(Self(path))
@@ -33,7 +33,7 @@ impl Drop for Scratch {
 }
 
 /// Deletes the directories that a killed server has left.
-pub(super) fn sweep() {
+pub(in crate::dashboard) fn sweep() {
     let entries = fs::read_dir(scratch_root()).into_iter().flatten().flatten();
     for entry in entries.filter(|entry| entry.file_name().to_string_lossy().starts_with(PREFIX)) {
         let modified = entry.metadata().and_then(|metadata| metadata.modified());
@@ -43,7 +43,7 @@ pub(super) fn sweep() {
     }
 }
 
-pub(super) fn unusable(error: impl Into<io::Error>) -> Failure {
+pub(in crate::dashboard) fn unusable(error: impl Into<io::Error>) -> Failure {
     let root = scratch_root();
     Failure::Internal(format!(
         "the server cannot write to {}: {}: start it with another TMPDIR",

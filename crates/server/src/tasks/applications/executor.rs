@@ -13,7 +13,9 @@ use tokio::time::{Instant, sleep_until};
 use super::{
     Puller,
     polls::{Polls, Subscription},
-    process, spec,
+    process,
+    sites::{Pulling, Sites},
+    spec,
     status::write_condition,
     successor::Successor,
 };
@@ -25,6 +27,7 @@ const COMPONENT: &str = "application-puller";
 pub(super) struct Executor<'a> {
     pub puller: &'a Puller,
     pub polls: &'a Polls,
+    pub sites: &'a Sites,
     pub app: &'a Application,
     pub source: &'a ApplicationSource,
 }
@@ -49,6 +52,10 @@ impl Executor<'_> {
                 monotonic: Instant::now().into_std(),
             };
             let step = reconcile.step(&mut tracked.memory, observation, clocks);
+            if !self.source.site.is_empty() {
+                self.sites
+                    .note(self.app, Pulling::of(&tracked.memory, &step.action));
+            }
             for event in &step.events {
                 self.emit_event(event).await;
             }
@@ -57,6 +64,14 @@ impl Executor<'_> {
             }
             observation = match step.action {
                 Action::Configure => self.configure(),
+                Action::Poll { spec, since } if !self.source.site.is_empty() => {
+                    tracked.directory = Some(spec.directory.clone());
+                    let (offer, ended) = Box::pin(self.sites.exchange(&self.app.key(), since.into())).await;
+                    Observation::Polled {
+                        offer: offer.map_err(|why| why.to_string()),
+                        ended: ended.into_std(),
+                    }
+                }
                 Action::Poll { spec, since } => {
                     tracked.directory = Some(spec.directory.clone());
                     let poll = self

@@ -8,6 +8,7 @@ mod executor;
 mod polls;
 pub(crate) mod probe;
 mod process;
+mod sites;
 mod slots;
 mod snapshot_copy;
 mod spec;
@@ -17,6 +18,7 @@ mod wakes;
 
 use std::{
     collections::BTreeMap,
+    convert::Infallible,
     sync::{Arc, Mutex},
     time::Duration,
 };
@@ -28,6 +30,7 @@ use skep_sys::Locked;
 use self::{
     executor::{Executor, Tracked},
     polls::Polls,
+    sites::{Reports, Sites},
     slots::Slots,
     wakes::{Touched, Wakes},
 };
@@ -49,11 +52,12 @@ pub(crate) struct Puller {
 }
 
 /// The task for the sources that name one server, or none.
-pub(super) struct Pulls {
+struct Pulls {
     puller: Puller,
     /// See [`wakes::is_for`].
     server: Option<String>,
     polls: Polls,
+    sites: Arc<Sites>,
     slots: Slots,
     touched: Touched,
     tracked: Mutex<BTreeMap<ObjectKey, Tracked>>,
@@ -64,21 +68,30 @@ impl Puller {
     pub(crate) async fn run_as(self, runner: Arc<Runner>, server: String) {
         let shutdown = self.replica.shutdown.clone();
         shutdown
-            .run_until_cancelled(runner.run(Pulls::new(self, Some(server))))
+            .run_until_cancelled(self.run(&runner, Some(server)))
             .await;
     }
-}
 
-impl Pulls {
-    pub(super) fn new(puller: Puller, server: Option<String>) -> Self {
-        Self {
-            polls: Polls::new(puller.images.clone()),
-            puller,
+    /// Runs the pulls of the sources for `server`, and beside them the reports of those that name a site.
+    pub(super) async fn run(&self, runner: &Arc<Runner>, server: Option<String>) -> Infallible {
+        let sites = Arc::new(Sites::new(self.clone()));
+        let reports = Reports {
+            sites: sites.clone(),
+            server: server.clone(),
+        };
+        let pulls = Pulls {
+            polls: Polls::new(self.images.clone()),
+            puller: self.clone(),
+            sites,
             server,
             slots: Slots::default(),
             touched: Touched::default(),
             tracked: Mutex::default(),
-        }
+        };
+        futures::future::select(runner.run(pulls), runner.run(reports))
+            .await
+            .factor_first()
+            .0
     }
 }
 
@@ -152,6 +165,7 @@ impl Pulls {
         let executor = Executor {
             puller: &self.puller,
             polls: &self.polls,
+            sites: &self.sites,
             app,
             source,
         };

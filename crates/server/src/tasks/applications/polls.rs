@@ -150,12 +150,5 @@ fn key(spec: &PullSpec) -> String {
         ));
     }
     let among = source.git.is_none().then_some((&source.path, &source.keys));
-    hash(&(
-        source.location(),
-        is_pinned(spec),
-        &spec.credentials,
-        among,
-        &source.site,
-        &spec.report,
-    ))
+    hash(&(source.location(), is_pinned(spec), &spec.credentials, among))
 }

@@ -1,10 +1,10 @@
 //! Runs the process of a pull, and gives it a way to the API.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use rustix::process::geteuid;
 use skep_api::{Application, ApplicationSource};
-use skep_deploy_pull_plan::{Access, Outcome, PullResponse, PullSpec, Work};
+use skep_deploy_pull_plan::{Access, Outcome, PullResponse, PullSpec, Work, site::Answer};
 use skep_proto::IssueTokenRequest;
 use skep_sys::child::{self, Capture, Input};
 
@@ -18,6 +18,9 @@ use crate::{
 /// For a download over a thin link; the next run resumes it.
 const FETCH_TIMEOUT: Duration = Duration::from_hours(1);
 
+/// A TokenRequest may ask for no less.
+const TOKEN_LIFETIME_MIN: Duration = Duration::from_mins(10);
+
 /// The references of a repository with 100,000 tags.
 const OUTPUT_BYTES_MAX: usize = 16 << 20;
 
@@ -30,12 +33,50 @@ pub(super) async fn work(
     spec: &PullSpec,
     work: Work,
 ) -> Result<(Outcome, Option<String>), String> {
-    let source = &spec.source;
     let limit = FETCH_TIMEOUT + 2 * spec.source.time_limit();
+    let (loopback, access) = open_api(puller, spec, limit).await?;
+    let spec = PullSpec {
+        work: Some((work, access)),
+        ..spec.clone()
+    };
+    tokio::select! {
+        outcome = run(&spec, limit) => outcome,
+        never = loopback.forward(&puller.connections) => match never {},
+        () = withdrawn(&puller.replica, &spec) => Err("it was stopped".to_owned()),
+    }
+}
+
+/// Has the process talk to a site's channel. It also runs without the ServiceAccount, so that the channel hears of that.
+pub(super) async fn work_for_site(
+    puller: &Puller,
+    mut spec: PullSpec,
+    limit: Duration,
+) -> Result<Answer, Arc<str>> {
+    let (loopback, access) = open_api(puller, &spec, limit).await.ok().unzip();
+    if let Some(work) = &mut spec.site_work {
+        work.access = access;
+    }
+    let forward = async {
+        match loopback {
+            Some(loopback) => loopback.forward(&puller.connections).await,
+            None => std::future::pending().await,
+        }
+    };
+    tokio::select! {
+        outcome = run(&spec, limit) => match outcome? {
+            (Outcome::Answered(answer), _) => Ok(answer),
+            (other, _) => Err(format!("unexpected answer {other:?}").into()),
+        },
+        never = forward => match never {},
+    }
+}
+
+/// A port of the API, and a token of the source's ServiceAccount.
+async fn open_api(puller: &Puller, spec: &PullSpec, limit: Duration) -> Result<(Loopback, Access), String> {
     let request = IssueTokenRequest {
         namespace: spec.namespace.clone(),
-        service_account: source.service_account_name.clone(),
-        expiration_seconds: limit.as_secs().cast_signed(),
+        service_account: spec.source.service_account_name.clone(),
+        expiration_seconds: limit.max(TOKEN_LIFETIME_MIN).as_secs().cast_signed(),
         ..IssueTokenRequest::default()
     };
     let issued = authorize::issue_token(&puller.replica.view(), &request).map_err(|failure| {
@@ -50,15 +91,7 @@ pub(super) async fn work(
         ca: issued.ca_bundle_pem,
         token: issued.token,
     };
-    let spec = PullSpec {
-        work: Some((work, access)),
-        ..spec.clone()
-    };
-    tokio::select! {
-        outcome = run(&spec, limit) => outcome,
-        never = loopback.forward(&puller.connections) => match never {},
-        () = withdrawn(&puller.replica, &spec) => Err("it was stopped".to_owned()),
-    }
+    Ok((loopback, access))
 }
 
 /// Runs the process to its end. Only that for a directory, which an administrator has named, keeps the user of a server that is root.

@@ -1,12 +1,14 @@
 //! Builds the spec for a pull's process from the state, and the hashes by which a change of it is noticed.
 
+use std::path::PathBuf;
+
 use serde::Serialize;
 use skep_access::User;
 use skep_admission::grants::{self, Grants, Setting};
 use skep_api::{
-    Application, ApplicationRelease, ApplicationSource, Condition, Kind, Node, ObjectKey, Resource, Secret,
+    Application, ApplicationRelease, ApplicationSource, Kind, Object, ObjectKey, Resource, Secret,
 };
-use skep_deploy_pull_plan::{PullSpec, Reason, SiteReport};
+use skep_deploy_pull_plan::PullSpec;
 use skep_image_registry::Digest;
 use skep_state::State;
 
@@ -59,31 +61,34 @@ pub(super) fn of(
             meta.namespace
         ));
     }
+    let mut spec = PullSpec {
+        namespace: meta.namespace.clone(),
+        name: meta.name.clone(),
+        source: source.clone(),
+        has_refused: !source.site.is_empty() && !rejection(app).is_empty(),
+        directory: directory(app, source),
+        allowed_sources: allowed_sources(state, &ObjectKey::new(&meta.namespace, account)),
+        ..PullSpec::default()
+    };
+    spec.resolve(&|kind, name| reference(state, kind, &ObjectKey::new(&meta.namespace, name)))
+        .map_err(|error| error.to_string())?;
+    Ok(spec)
+}
+
+/// For the processes of an application. Their user differs for a folder.
+pub(super) fn directory(app: &Application, source: &ApplicationSource) -> PathBuf {
     let kind = if source.folder.is_empty() {
         "pull"
     } else {
         "folder"
     };
-    let directory = crate::client_process::scratch_root().join(format!("skep-{kind}-{}", meta.uid));
-    let mut spec = PullSpec {
-        namespace: meta.namespace.clone(),
-        name: meta.name.clone(),
-        source: source.clone(),
-        report: (!source.site.is_empty()).then(|| SiteReport {
-            reporter: reporter(replica),
-            ..report(state, replica.store.cluster_id(), app)
-        }),
-        directory,
-        allowed_sources: allowed_sources(state, &ObjectKey::new(&meta.namespace, account)),
-        ..PullSpec::default()
-    };
-    spec.resolve(&|kind, name| {
-        let object = state
-            .object(kind, &ObjectKey::new(&meta.namespace, name))?
-            .as_ref();
-        Some(object).filter(|object| !Secret::from_object(object).is_some_and(crate::join::is_own))
-    })?;
-    Ok(spec)
+    crate::client_process::scratch_root().join(format!("skep-{kind}-{}", app.metadata.uid))
+}
+
+/// An object that a source may name: none of the cluster's own keys.
+pub(super) fn reference<'a>(state: &'a State, kind: Kind, key: &ObjectKey) -> Option<&'a Object> {
+    let object = state.object(kind, key)?.as_ref();
+    Some(object).filter(|object| !Secret::from_object(object).is_some_and(crate::join::is_own))
 }
 
 /// The files of a source may name the locations that its account could name in an Application.
@@ -95,38 +100,14 @@ fn allowed_sources(state: &State, account: &ObjectKey) -> Vec<String> {
     granted.map(str::to_owned).collect()
 }
 
-fn reporter(replica: &Replica) -> String {
-    static PROCESS: std::sync::LazyLock<String> = std::sync::LazyLock::new(crate::stamp::uid);
-    format!("{:.8}-{}", *PROCESS, replica.store.term().0)
-}
-
-/// A site's state for its channel. `Unreachable` is omitted: it is stale on delivery.
-fn report(state: &State, cluster: &str, app: &Application) -> SiteReport {
-    let pulled = app.status.source.clone().unwrap_or_default();
-    let health = app.health();
-    let synced = Condition::find(&app.status.conditions, Application::SYNCED);
-    let omitted = [Reason::Synced, Reason::Absent, Reason::Unreachable];
-    let problem = synced.filter(|synced| !omitted.iter().any(|reason| reason.is_in(synced)));
-    let is_undone = pulled.failure.is_empty() && is_rolled_back(app, &pulled.revision);
-    let rejection = if is_undone {
-        "somebody at the site has rolled it back".to_owned()
-    } else {
-        pulled.failure
-    };
-    SiteReport {
-        version: env!("CARGO_PKG_VERSION").to_owned(),
-        cluster: cluster.to_owned(),
-        reporter: String::new(),
-        revision: pulled.revision,
-        rejection,
-        health: String::from_iter(health.map(|health| &*health.reason)),
-        problem: String::from_iter(
-            problem
-                .or(health.filter(|health| health.reason != "Empty"))
-                .map(|one| &*one.message),
-        ),
-        nodes: state.count(Kind::Node),
-        ready_nodes: state.list::<Node>(None).filter(|node| node.is_ready()).count(),
+/// Why the last revision of a site does not run; empty if it does.
+pub(super) fn rejection(app: &Application) -> &str {
+    match &app.status.source {
+        Some(pulled) if pulled.failure.is_empty() && is_rolled_back(app, &pulled.revision) => {
+            "somebody at the site has rolled it back"
+        }
+        Some(pulled) => &pulled.failure,
+        None => "",
     }
 }
 

@@ -28,7 +28,7 @@ impl FromStr for WaveSize {
 }
 
 /// The last size repeats until every cluster is in a wave.
-pub(super) fn split<'a, T>(clusters: &'a [T], sizes: &[WaveSize]) -> Vec<&'a [T]> {
+pub fn split<'a, T>(clusters: &'a [T], sizes: &[WaveSize]) -> Vec<&'a [T]> {
     let mut rest = clusters;
     let sizes = sizes.iter().chain(sizes.last().into_iter().cycle());
     let waves = sizes.map_while(|size| {
