@@ -9,6 +9,7 @@ mod cronjobs;
 mod deploy;
 mod endtoend;
 mod failover;
+mod fleet;
 mod footprint;
 mod idle;
 mod images;
@@ -41,6 +42,7 @@ const USAGE: &str = "usage: bench NAME... [--json] [--rounds N] [SIZE...]
   density    --pods 500
   deploy     --pods 50
   endtoend   --nodes 5000 --pods 100000
+  fleet      --nodes 2000 (sites)
   images     --nodes 10
   job        --pods 1000
   metrics    --nodes 5000 --pods 100000
@@ -94,6 +96,7 @@ fn benchmark(name: &str) -> Option<fn(&mut Report, Numbers)> {
         "dns" => |report, n| network::dns::run(report, n.rounds.unwrap_or(9)),
         "endtoend" => |report, n| endtoend::run(report, endtoend::Size::new(n.nodes, n.pods)),
         "failover" => |report, n| failover::run(report, n.rounds),
+        "fleet" => |report, n| fleet::run(report, n.rounds.unwrap_or(5), n.nodes.unwrap_or(2000).max(2)),
         "idle" => |report, _| idle::run(report),
         "images" => |report, n| images::run(report, n.nodes.unwrap_or(10)),
         "ingress" => |report, n| network::ingress::run(report, n.rounds.unwrap_or(5)),

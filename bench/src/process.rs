@@ -37,6 +37,11 @@ pub(crate) fn resident_mib(pid: u32) -> f64 {
     status_mib(pid, "VmRSS:")
 }
 
+/// The most resident memory so far, in MiB.
+pub(crate) fn peak_mib(pid: u32) -> f64 {
+    status_mib(pid, "VmHWM:")
+}
+
 /// The resident memory of an agent, with the heap and stacks of the processes that it has started. They share its program's pages.
 pub(crate) fn agent_mib(pid: u32, directory: &Path) -> f64 {
     let started = ["netd", "ingress"]
