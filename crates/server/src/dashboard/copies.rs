@@ -4,9 +4,9 @@
 use std::{
     collections::VecDeque,
     os::unix::fs::chown,
-    path::PathBuf,
+    path::{Path, PathBuf},
     process::Stdio,
-    sync::{Arc, Weak},
+    sync::{Arc, Mutex, Weak},
     time::Duration,
 };
 
@@ -15,13 +15,15 @@ use hyper::body::Incoming;
 use rustix::process::geteuid;
 use skep_deploy_fleet::{Channel, copy::CopyAccess};
 use skep_server_rest::ApiError;
+use skep_sys::Locked;
 use tokio::{
     io::{AsyncBufReadExt, BufReader},
     net::UnixStream,
     process::Child,
-    sync::Mutex,
+    sync::OnceCell,
     time::{Instant, sleep, timeout},
 };
+use tokio_util::sync::CancellationToken;
 use tonic::body::Body;
 
 use super::{
@@ -48,12 +50,22 @@ const START_TIMEOUT: Duration = Duration::from_secs(20);
 const USER: u32 = client_process::NOBODY - 1;
 
 #[derive(Default)]
-pub(crate) struct Copies(Arc<Mutex<VecDeque<Opened>>>);
+pub(crate) struct Copies {
+    /// The oldest first.
+    slots: Arc<Mutex<VecDeque<Arc<Slot>>>>,
+}
+
+/// The server of one copy. Only the requests for that copy wait for its start.
+struct Slot {
+    name: String,
+    created: Instant,
+    /// Cancelled when the slot is closed, which ends a start too.
+    closed: CancellationToken,
+    opened: OnceCell<Opened>,
+}
 
 /// Dropping it kills the process.
 struct Opened {
-    name: String,
-    started: Instant,
     _process: Child,
     directory: Scratch,
 }
@@ -124,29 +136,40 @@ async fn relay(dashboard: &Dashboard, request: Request<Incoming>) -> Result<Resp
 }
 
 impl Copies {
-    async fn socket(&self, name: &str, channel: &std::path::Path, site: &str) -> Result<PathBuf, Failure> {
-        let mut all = self.0.lock().await;
-        let known = all
-            .iter()
-            .position(|opened| opened.name == name && opened.started.elapsed() < FRESH);
-        let index = match known {
-            Some(index) => index,
-            None => {
-                let opened = Opened::start(name, channel, site).await?;
-                if all.len() == OPEN_MAX {
-                    all.pop_front();
-                }
-                all.push_back(opened);
-                tokio::spawn(close_later(Arc::downgrade(&self.0)));
-                all.len() - 1
-            }
-        };
-        Ok(all[index].directory.0.join(CopyAccess::SOCKET))
+    async fn socket(&self, name: &str, channel: &Path, site: &str) -> Result<PathBuf, Failure> {
+        let slot = self.slot(name);
+        let starting = slot.opened.get_or_try_init(|| Opened::start(channel, site));
+        let opened = slot.closed.run_until_cancelled(starting).await.ok_or_else(|| {
+            Failure::Internal(format!("more than {OPEN_MAX} copies are being opened: try again"))
+        })??;
+        Ok(opened.directory.0.join(CopyAccess::SOCKET))
+    }
+
+    fn slot(&self, name: &str) -> Arc<Slot> {
+        let mut slots = self.slots.locked();
+        let is_fresh = |slot: &&Arc<Slot>| slot.name == name && slot.created.elapsed() < FRESH;
+        if let Some(known) = slots.iter().find(is_fresh) {
+            return known.clone();
+        }
+        if slots.len() == OPEN_MAX
+            && let Some(oldest) = slots.pop_front()
+        {
+            oldest.closed.cancel();
+        }
+        let slot = Arc::new(Slot {
+            name: name.to_owned(),
+            created: Instant::now(),
+            closed: CancellationToken::new(),
+            opened: OnceCell::new(),
+        });
+        slots.push_back(slot.clone());
+        tokio::spawn(close_later(Arc::downgrade(&self.slots)));
+        slot
     }
 }
 
 impl Opened {
-    async fn start(name: &str, channel: &std::path::Path, site: &str) -> Result<Self, Failure> {
+    async fn start(channel: &Path, site: &str) -> Result<Self, Failure> {
         let directory = Scratch::create()?;
         long(|| Channel::open(channel)?.export(site, &directory.0))
             .map_err(|error| Failure::BadRequest(format!("{error:#}")))?;
@@ -166,8 +189,6 @@ impl Opened {
         let mut lines = BufReader::new(process.stdout.take().expect("it is piped")).lines();
         match timeout(START_TIMEOUT, lines.next_line()).await {
             Ok(Ok(Some(_))) => Ok(Self {
-                name: name.to_owned(),
-                started: Instant::now(),
                 _process: process,
                 directory,
             }),
@@ -178,11 +199,10 @@ impl Opened {
     }
 }
 
-async fn close_later(all: Weak<Mutex<VecDeque<Opened>>>) {
+/// This is also the deadline of a request that a copy's server does not answer.
+async fn close_later(slots: Weak<Mutex<VecDeque<Arc<Slot>>>>) {
     sleep(LIFETIME).await;
-    if let Some(all) = all.upgrade() {
-        all.lock()
-            .await
-            .retain(|opened| opened.started.elapsed() < LIFETIME);
+    if let Some(slots) = slots.upgrade() {
+        slots.locked().retain(|slot| slot.created.elapsed() < LIFETIME);
     }
 }
