@@ -9,6 +9,8 @@ use skep_image_policy::verify_blob;
 
 const FIELD: &str = r#","signature":""#;
 
+const LISTED_KEYS_MAX: usize = 4;
+
 /// Keeps the signature of one kind of message from passing for that of another, or of a bundle.
 #[derive(Clone, Copy, Debug)]
 pub enum Purpose {
@@ -50,8 +52,7 @@ impl Purpose {
 
     /// As [`Self::is_signed`], for a key in the form of [`short_key`].
     pub fn is_signed_by(self, json: &str, key: &str) -> bool {
-        let point = BASE64_STANDARD.decode(key).unwrap_or_default();
-        self.is_signed(json, &[PublicKey::EcdsaP256(point)])
+        self.is_signed(json, &[long_key(key)])
     }
 
     fn message(self, fields: &str) -> Vec<u8> {
@@ -70,6 +71,20 @@ pub fn short_key(key: &SigningKey) -> String {
         Ok(PublicKey::EcdsaP256(point)) => BASE64_STANDARD.encode(point),
         _ => unreachable!("a signing key is on P-256"),
     }
+}
+
+/// All these keys in the form of [`short_key`]; none if one has another form, or they would bloat each report.
+pub fn short_keys(keys: &[PublicKey]) -> Vec<String> {
+    let short = |key: &PublicKey| match key {
+        PublicKey::EcdsaP256(point) if keys.len() <= LISTED_KEYS_MAX => Some(BASE64_STANDARD.encode(point)),
+        _ => None,
+    };
+    Option::from_iter(keys.iter().map(short)).unwrap_or_default()
+}
+
+/// The reverse of [`short_key`]. A damaged text gives a key that verifies nothing.
+pub(crate) fn long_key(key: &str) -> PublicKey {
+    PublicKey::EcdsaP256(BASE64_STANDARD.decode(key).unwrap_or_default())
 }
 
 #[cfg(test)]

@@ -116,11 +116,17 @@ impl Channel {
     /// If there is no such site.
     pub fn site(&self, name: &str) -> anyhow::Result<Site> {
         let path = self.site_file(name)?;
-        ensure!(
-            path.exists(),
-            "the channel has no site {name}: `skep fleet enroll` adds it"
+        if path.exists() {
+            return read(&path);
+        }
+        let files = fs::read_dir(self.directory.join("sites"))?.flatten();
+        let names = Vec::from_iter(
+            files.filter_map(|file| Some(file.file_name().to_str()?.strip_suffix(".json")?.to_owned())),
         );
-        read(&path)
+        match skep_api::closest(name, names.iter().map(String::as_str)) {
+            Some(meant) => bail!("the channel has no site {name}: did you mean {meant}?"),
+            None => bail!("the channel has no site {name}: `skep fleet enroll` adds it"),
+        }
     }
 
     /// Adds a site, or replaces its token and forgets its key.
@@ -226,9 +232,10 @@ impl Channel {
         Ok(())
     }
 
+    /// Strangers reach this, so an unknown name must not cost a search for a similar one.
     fn knows(&self, name: &str, token: &str) -> bool {
-        self.site(name)
-            .is_ok_and(|site| site.token_digest == digest_of(token.as_bytes()).to_string())
+        let site = self.site_file(name).and_then(|path| read::<Site>(&path));
+        site.is_ok_and(|site| site.token_digest == digest_of(token.as_bytes()).to_string())
     }
 
     fn site_file(&self, name: &str) -> anyhow::Result<PathBuf> {

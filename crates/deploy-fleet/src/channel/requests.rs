@@ -8,9 +8,12 @@ use skep_deploy_bundle::SigningKey;
 use skep_deploy_pull_plan::site::{Errand, Request};
 
 use super::{Channel, now};
-use crate::{gate::Asked, signed::Purpose};
+use crate::{
+    gate::Asked,
+    signed::{Purpose, short_key},
+};
 
-/// For each site.
+/// The limits for the requests of one site.
 const OPEN_MAX: usize = 10;
 const KEPT_MAX: usize = 20;
 
@@ -18,7 +21,7 @@ const KEPT_MAX: usize = 20;
 pub struct Asking<'a> {
     /// The work.
     pub errand: Errand,
-    /// One that the sites trust for releases.
+    /// A key that the sites trust for releases.
     pub key: &'a SigningKey,
     /// The login of the person.
     pub author: String,
@@ -42,6 +45,11 @@ impl Channel {
                 "it does not accept this request: there, add {} to the application's annotation skep.io/accept",
                 errand.kind()
             );
+            let trusted = &report.details.keys;
+            ensure!(
+                trusted.is_empty() || trusted.contains(&short_key(asking.key)),
+                "it trusts another key, by its last report: pass that one with --key"
+            );
             if let Errand::Trust { keys } = errand {
                 let keys = keys.iter().map(|key| key.parse()).collect::<Result<Vec<PublicKey>, _>>()?;
                 if let Some(release) = self.view(|plan, _| self.release_without_key(plan, site, &keys))? {
@@ -54,6 +62,7 @@ impl Channel {
                 id: skep_image_registry::digest_of(skep_sys::random_token().as_bytes()).hex()[..16].to_owned(),
                 site: name.to_owned(),
                 cluster: report.cluster.clone(),
+                lineage: report.lineage.clone(),
                 expires: now().plus(asking.lifetime),
                 author: asking.author.clone(),
                 errand: errand.clone(),

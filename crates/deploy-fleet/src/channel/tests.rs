@@ -138,6 +138,18 @@ fn a_request_is_listed_until_its_outcome_and_the_announced_file_have_arrived() {
         }),
         Way::Link,
     );
+    let trust = |key: &SigningKey| {
+        let keys = vec![short_key(key)];
+        channel
+            .update("york", |site| {
+                Ok(std::mem::replace(&mut site.report.details.keys, keys))
+            })
+            .unwrap();
+    };
+    trust(&SigningKey::generate().unwrap());
+    let refusal = channel.ask("york", &asking).unwrap_err().to_string();
+    assert!(refusal.starts_with("it trusts another key"), "{refusal}");
+    trust(&office.key);
     let request = channel.ask("york", &asking).unwrap();
     let listed = |site| channel.answer(site).unwrap().requests.len();
     assert_eq!([listed("york"), listed("bath")], [1, 0]);
@@ -162,5 +174,18 @@ fn a_request_is_listed_until_its_outcome_and_the_announced_file_have_arrived() {
             fs::read(channel.result_file("york", &request)).unwrap()
         ),
         (0, b"bundle".into())
+    );
+}
+
+#[test]
+fn a_mistyped_site_gets_the_name_that_was_meant() {
+    let error = |name| Office::new().channel.site(name).unwrap_err().to_string();
+    assert_eq!(
+        error("yorck"),
+        "the channel has no site yorck: did you mean york?"
+    );
+    assert_eq!(
+        error("leeds"),
+        "the channel has no site leeds: `skep fleet enroll` adds it"
     );
 }

@@ -12,11 +12,11 @@ const CHUNK_LINES: u64 = 16;
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(default)]
 pub struct LogName {
-    /// Of the pod.
+    /// The pod's namespace.
     pub namespace: String,
-    /// Its name.
+    /// The pod's name.
     pub pod: String,
-    /// Its name.
+    /// The container's name.
     pub container: String,
     /// True for the run before the present one.
     pub previous: bool,

@@ -27,10 +27,10 @@ pub use self::{
 };
 use crate::signed::Purpose;
 
-/// Of a parcel, as it is sent.
+/// The limit for a compressed parcel.
 pub const PACKED_BYTES_MAX: usize = 16 << 20;
 
-/// Of a copy's lines.
+/// The limits for all lines of a copy.
 const BYTES_MAX: usize = 64 << 20;
 const LINES_MAX: usize = 200_000;
 
@@ -40,9 +40,9 @@ pub type Index = BTreeSet<String>;
 /// A site's state at one time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SiteCopy {
-    /// Its origin.
+    /// The site and the time of the copy.
     pub head: Head,
-    /// By their hashes.
+    /// Each line by its hash.
     lines: BTreeMap<String, String>,
 }
 
@@ -50,15 +50,15 @@ pub struct SiteCopy {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Head {
-    /// Its name in the channel.
+    /// The site's name in the channel.
     pub site: String,
     /// The Application that follows the channel.
     pub application: ObjectKey,
-    /// By the site's clock.
+    /// When the copy was made, by the site's clock.
     pub made: Option<Time>,
-    /// As in a report.
+    /// The revision of the site's state, as in its report.
     pub sequence: u64,
-    /// Of the whole copy.
+    /// The [`SiteCopy::digest`] of the whole copy, also in a difference.
     pub digest: String,
     /// The digest of the copy that the parcel changes; empty if it has all lines.
     pub base: String,
@@ -80,7 +80,7 @@ enum Entry {
 /// A copy, or its difference from an earlier one.
 #[derive(Debug)]
 pub struct Parcel {
-    /// As it was signed.
+    /// The head's JSON with its signature.
     pub head_line: String,
     added: SiteCopy,
 }
@@ -192,7 +192,7 @@ impl Parcel {
         Ok(Self { head_line, added })
     }
 
-    /// Its first line.
+    /// The parcel's first line, not yet verified.
     pub fn head(&self) -> &Head {
         &self.added.head
     }

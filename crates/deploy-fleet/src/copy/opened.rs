@@ -14,7 +14,7 @@ use crate::gate::Site;
 /// A copy, with the channel's record of its site.
 #[derive(Debug)]
 pub struct OpenedCopy {
-    /// Of the site.
+    /// The site's name in the channel.
     pub name: String,
     /// Its objects and logs.
     pub contents: Contents,
@@ -26,7 +26,7 @@ pub struct OpenedCopy {
 pub struct CopyAccess {
     /// An `https://` URL on this machine.
     pub server: String,
-    /// In PEM.
+    /// The server's CA certificate, in PEM.
     pub ca: String,
     /// A bearer token.
     pub token: String,
@@ -37,7 +37,7 @@ pub struct CopyAccess {
 impl CopyAccess {
     /// The subcommand of `skep app`; its argument is the directory.
     pub const COMMAND: &str = "serve-copy";
-    /// In that directory.
+    /// The server's Unix socket in that directory.
     pub const SOCKET: &str = "socket";
 }
 

@@ -31,7 +31,7 @@ pub type Sites = BTreeMap<String, Site>;
 pub struct Plan {
     /// Oldest first.
     pub releases: Vec<Published>,
-    /// For the last release.
+    /// The waves and gates of the last release.
     pub rollout: Rollout,
     /// The last earlier revision that was healthy on most sites, or had passed the gates before its last wave. A new site gets it while
     /// it has no place, and one that has missed it during a halt.
@@ -215,6 +215,14 @@ impl Plan {
             ""
         } else {
             self.next_on_the_way(site, target)
+        };
+        // A site gives up the release that it installs for any other one, and would then refuse an older one.
+        let is_behind =
+            self.rank(revision).is_some() && self.rank(revision) < self.rank(&site.report.installing);
+        let revision = if is_behind {
+            &site.report.revision
+        } else {
+            revision
         };
         (revision.to_owned(), !target.is_empty() && target == self.latest())
     }

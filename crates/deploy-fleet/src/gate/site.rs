@@ -57,7 +57,7 @@ pub struct Site {
     pub pinned: String,
     /// How long it may be silent; 0 for the default.
     pub overdue_seconds: u64,
-    /// Of the copy that the channel has.
+    /// Set while the channel has a copy of the site.
     pub copy: Option<CopyStamp>,
     /// Oldest first.
     pub requests: Vec<Asked>,
@@ -71,11 +71,11 @@ pub struct CopyStamp {
     pub digest: String,
     /// When the site last had this state.
     pub time: Time,
-    /// Of the application that follows the channel.
+    /// The namespace of the Application that follows the channel.
     pub namespace: String,
-    /// As in its head.
+    /// The revision of the site's state; with `made`, it orders copies on sticks.
     pub sequence: u64,
-    /// As in its head.
+    /// When the copy was made, by the site's clock.
     pub made: Option<Time>,
 }
 
@@ -83,9 +83,9 @@ pub struct CopyStamp {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Asked {
-    /// Its content.
+    /// The request, decoded.
     pub request: Request,
-    /// The same, as the site gets it.
+    /// The request as signed JSON, which the site gets.
     pub signed: String,
     /// When it was made.
     pub time: Time,

@@ -12,7 +12,7 @@ use super::{Plan, Published, Rollout, Sites, Step};
 pub struct Halt {
     /// When it began.
     pub time: Time,
-    /// For people.
+    /// One line for the status.
     pub reason: String,
     /// False if failures have caused it.
     pub is_manual: bool,
@@ -32,9 +32,9 @@ pub enum SteeringError {
     /// A pin names a release before the site's.
     #[error("site {site} has {own}, and refuses an older release: create a new bundle with the old content")]
     Older {
-        /// Its name.
+        /// The site's name.
         site: String,
-        /// Its release.
+        /// The release that the site has.
         own: String,
     },
 }

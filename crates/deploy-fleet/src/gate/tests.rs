@@ -441,3 +441,45 @@ fn sites_are_grouped_by_their_deepest_cause() {
         ]
     );
 }
+
+#[test]
+fn a_site_that_installs_a_release_is_offered_a_later_one_and_no_earlier_one() {
+    let mut fleet = Fleet::of(1);
+    fleet.publish("1", &[], 0);
+    fleet.round([0]);
+    fleet.publish("2", &[], 0);
+    fleet.publish("3", &[], 0);
+    let site = fleet.sites.get_mut("0").unwrap();
+    "3".clone_into(&mut site.report.installing);
+    "2".clone_into(&mut site.pinned);
+    assert_eq!(fleet.plan.offer(&fleet.sites, "0").0, "1");
+    fleet.sites.get_mut("0").unwrap().pinned.clear();
+    fleet.publish("4", &[], 0);
+    assert_eq!(fleet.plan.offer(&fleet.sites, "0").0, "4");
+}
+
+#[test]
+fn the_findings_of_an_ordinary_update_are_no_trouble() {
+    let now = Time::from_secs(0);
+    let trouble = |health: &str| {
+        let mut report = SiteReport {
+            health: health.to_owned(),
+            ..SiteReport::default()
+        };
+        report.details.findings =
+            Vec::from(
+                ["WorkloadStarting", "ApplicationFailing"].map(|code| SiteFinding {
+                    code: code.to_owned(),
+                    severity: "warning".to_owned(),
+                    ..SiteFinding::default()
+                }),
+            );
+        let mut site = Site::default();
+        site.record_report(report, now);
+        Plan::default().trouble(&site, now).map(|trouble| trouble.level)
+    };
+    assert_eq!(
+        [trouble("Installing"), trouble("Healthy")],
+        [None, Some(Level::Degraded)]
+    );
+}

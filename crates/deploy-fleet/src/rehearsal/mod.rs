@@ -2,9 +2,12 @@
 //!
 //! A site "fits" only if nothing is left that the office cannot see: every other site is named, with the reason.
 
+mod checks;
 mod play;
 mod references;
 mod release;
+mod rollout;
+mod wanted;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -17,14 +20,19 @@ use std::{
 };
 
 use serde::Serialize;
-use skep_api::{Time, duration::human};
+use skep_api::{PublicKey, Time, duration::human};
 use skep_deploy_bundle::Bundle;
 
 pub use self::{
     play::{Stage, play},
     release::{Child, Part, Release},
 };
-use crate::{Channel, channel::now, gate::Site};
+use crate::{
+    Channel,
+    channel::now,
+    gate::{Plan, Site},
+    signed::long_key,
+};
 
 /// The answer for one site.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -48,29 +56,20 @@ impl Channel {
         bundle: &Bundle,
         mut progress: impl FnMut(u64, u64),
     ) -> anyhow::Result<BTreeMap<Fit, BTreeSet<String>>> {
-        let follows = |(_, site): &(&String, &Site)| !site.is_held && site.pinned.is_empty();
         let mut answers: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
-        let sites = self.view(|plan, sites| {
-            let newer = Vec::from_iter(plan.known().filter(|known| known.created > bundle.created()));
-            let is_ahead = |site: &Site| {
-                site.report.rejection.is_empty()
-                    && newer.iter().any(|known| known.revision == site.report.revision)
-            };
-            let (ahead, rest): (Vec<_>, Vec<_>) =
-                sites.iter().filter(follows).partition(|(_, site)| is_ahead(site));
-            for (name, _) in ahead {
-                let reason = "has a newer release, and refuses to go back".to_owned();
-                answers
-                    .entry(Fit::Fails([reason].into()))
-                    .or_default()
-                    .insert(name.clone());
+        let mut sites = Vec::new();
+        self.view(|plan, all| {
+            for (name, site) in all
+                .iter()
+                .filter(|(_, site)| !site.is_held && site.pinned.is_empty())
+            {
+                match by_report(plan, site, bundle.created(), |keys| bundle.is_signed_by(keys)) {
+                    Some(fit) => drop(answers.entry(fit).or_default().insert(name.clone())),
+                    None => sites.push((name.clone(), site.clone())),
+                }
             }
-            Vec::from_iter(rest.into_iter().map(|(name, site)| (name.clone(), site.clone())))
         })?;
-        if sites.iter().all(|(_, site)| site.copy.is_none()) {
-            for (name, _) in sites {
-                answers.entry(no_copy()).or_default().insert(name);
-            }
+        if sites.is_empty() {
             return Ok(answers);
         }
         let release = Release::of(bundle)?;
@@ -114,10 +113,7 @@ impl Channel {
     }
 
     fn fit(&self, name: &str, site: &Site, release: &Release, running: Option<&Release>, now: Time) -> Fit {
-        let Some(stamp) = &site.copy else {
-            return no_copy();
-        };
-        let Ok(copy) = self.copy(name) else {
+        let (Some(stamp), Ok(copy)) = (&site.copy, self.copy(name)) else {
             return Fit::Unknown("has a copy that cannot be read".to_owned());
         };
         let stage = Stage {
@@ -137,8 +133,32 @@ impl Channel {
     }
 }
 
-fn no_copy() -> Fit {
-    Fit::Unknown("shares no copy".to_owned())
+/// The answer for a bundle from the time `created`, if it needs no copy or the site has none.
+fn by_report(
+    plan: &Plan,
+    site: &Site,
+    created: Option<Time>,
+    is_signed_by: impl Fn(&[PublicKey]) -> bool,
+) -> Option<Fit> {
+    let report = &site.report;
+    let is_ahead = report.rejection.is_empty()
+        && plan
+            .known()
+            .any(|known| known.created > created && known.revision == report.revision);
+    if is_ahead {
+        return Some(Fit::Fails(
+            ["has a newer release, and refuses to go back".to_owned()].into(),
+        ));
+    }
+    site.copy.is_none().then(|| {
+        let keys = Vec::from_iter(report.details.keys.iter().map(|key| long_key(key)));
+        let reason = if keys.is_empty() || is_signed_by(&keys) {
+            "shares no copy"
+        } else {
+            "shares no copy, and trusts another key"
+        };
+        Fit::Unknown(reason.to_owned())
+    })
 }
 
 #[cfg(test)]

@@ -9,9 +9,9 @@ use skep_deploy_bundle::{Bundle, Image, MANIFESTS, Preview, SNAPSHOT_REPOSITORY}
 pub struct Release {
     /// The bundle's own objects first.
     pub parts: Vec<Part>,
-    /// Also those that a delta leaves out.
+    /// Its images, also those whose layers a delta leaves out.
     pub images: Vec<Image>,
-    /// Of its file.
+    /// The size of the bundle's file.
     pub bytes: u64,
     /// The architectures of its programs; empty without any.
     pub programs: Vec<String>,
@@ -31,9 +31,9 @@ pub struct Part {
 /// An application of a bundle's sources.
 #[derive(Clone, Debug)]
 pub struct Child {
-    /// Of the Application.
+    /// The Application's namespace and name.
     pub key: ObjectKey,
-    /// For the objects that state none.
+    /// The namespace of the objects that state none.
     pub namespace: String,
     /// The ServiceAccount that installs it.
     pub account: String,

@@ -10,7 +10,10 @@ use skep_state::State;
 use skep_test_kit::{node, start};
 
 use super::*;
-use crate::copy::{Contents, Logs};
+use crate::{
+    copy::{Contents, Logs},
+    gate::{CopyStamp, Published},
+};
 
 fn till(memory: &str, replicas: i32) -> Value {
     let container = json!({"name": "till", "image": "till:1", "resources": {"requests": {"memory": memory}}});
@@ -226,4 +229,54 @@ fn what_the_office_cannot_see_does_not_fit() {
         unknown: renders a part of the release itself
         unknown: fits without the effects of database/sales in shop, which only its operator knows"]]
     .assert_eq(&answers.join("\n"));
+}
+
+#[test]
+fn a_claim_of_another_size_is_unknown() {
+    let claim = |size: &str| {
+        let spec = json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": size}}});
+        json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "sales", "namespace": "shop"}, "spec": spec, "status": {"phase": "Bound"}})
+    };
+    let mut shop = Shop::new();
+    shop.further.push(claim("1Gi"));
+    assert_eq!(shop.answer(&release(&[claim("1Gi")])), "fits");
+    assert_eq!(
+        shop.answer(&release(&[claim("2Gi")])),
+        "unknown: may be unable to resize persistentvolumeclaim/sales in shop"
+    );
+}
+
+#[test]
+fn a_report_alone_tells_of_a_newer_release_and_of_another_key() {
+    let at = |seconds| Some(Time::from_secs(seconds));
+    let plan = Plan {
+        releases: vec![Published {
+            revision: "shop-2".into(),
+            created: at(2),
+            ..Published::default()
+        }],
+        ..Plan::default()
+    };
+    let mut site = Site::default();
+    site.report.revision = "shop-2".into();
+    let unknown = |reason: &str| Some(Fit::Unknown(reason.to_owned()));
+    assert!(matches!(
+        by_report(&plan, &site, at(1), |_| true),
+        Some(Fit::Fails(_))
+    ));
+    assert_eq!(
+        by_report(&plan, &site, at(3), |_| false),
+        unknown("shares no copy")
+    );
+    site.report.details.keys.push("AAAA".into());
+    assert_eq!(
+        by_report(&plan, &site, at(3), |_| true),
+        unknown("shares no copy")
+    );
+    assert_eq!(
+        by_report(&plan, &site, at(3), |_| false),
+        unknown("shares no copy, and trusts another key")
+    );
+    site.copy = Some(CopyStamp::default());
+    assert_eq!(by_report(&plan, &site, at(3), |_| true), None);
 }

@@ -32,6 +32,8 @@ impl Ledger {
             "no key that the site trusts has signed it".to_owned()
         } else if (&request.site, &request.cluster) != (&report.site, &report.cluster) {
             "it is for another cluster".to_owned()
+        } else if !request.lineage.is_empty() && request.lineage != report.lineage {
+            "the site has been restored since, and may have run it before: ask again".to_owned()
         } else if request.expires < now || Some(request.expires) <= self.forgotten {
             "it has expired by the site's clock".to_owned()
         } else if !request.errand.is_among(&report.details.accepts) {

@@ -11,7 +11,7 @@ use super::RequestOutcome;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct SiteReport {
-    /// Of the server that reports.
+    /// The version of the server that reports.
     pub version: String,
     /// The id of the site's cluster.
     pub cluster: String,
@@ -32,7 +32,10 @@ pub struct SiteReport {
     /// Its name in the channel. This and the later fields are missing from a site of 1.0.0.
     #[serde(skip_serializing_if = "is_default")]
     pub site: String,
-    /// By the site's clock.
+    /// Changes when the cluster is restored or recovered.
+    #[serde(skip_serializing_if = "is_default")]
+    pub lineage: String,
+    /// When the report was made, by the site's clock.
     #[serde(skip_serializing_if = "is_default")]
     pub made: Option<Time>,
     /// The revision of the site's state, which orders reports also if the clock is wrong.
@@ -93,19 +96,22 @@ pub struct Details {
     /// The applications that do not follow their source.
     #[serde(skip_serializing_if = "is_default")]
     pub suspended: Vec<String>,
-    /// Of the release's failure.
+    /// Why the release fails.
     #[serde(skip_serializing_if = "is_default")]
     pub cause: Option<Cause>,
     /// The parts that the site would share, and could not read.
     #[serde(skip_serializing_if = "is_default")]
     pub gaps: Vec<String>,
-    /// For rehearsals.
+    /// Free space, for rehearsals.
     #[serde(skip_serializing_if = "is_default")]
     pub room: Option<Room>,
     /// The kinds of requests that the site takes.
     #[serde(skip_serializing_if = "is_default")]
     pub accepts: Vec<String>,
-    /// Of the requests that the channel still lists.
+    /// The keys that the site trusts, each a point on P-256 in Base64. Empty unless the list is complete.
+    #[serde(skip_serializing_if = "is_default")]
+    pub keys: Vec<String>,
+    /// The outcomes of the requests that the channel still lists.
     #[serde(skip_serializing_if = "is_default")]
     pub outcomes: Vec<RequestOutcome>,
 }
@@ -120,7 +126,7 @@ pub struct SiteFinding {
     pub severity: String,
     /// Such as `node/m1`.
     pub subject: String,
-    /// By the site's clock.
+    /// When it began, by the site's clock.
     pub since: Option<Time>,
     /// One line.
     pub problem: String,
@@ -145,9 +151,9 @@ pub struct Cause {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Room {
-    /// In the directory of downloads.
+    /// Free bytes in the directory of downloads.
     pub download_bytes: u64,
-    /// On the fullest node; `None` if one does not answer.
+    /// Free bytes for images on the fullest node; `None` if a node does not answer.
     pub image_bytes: Option<u64>,
 }
 

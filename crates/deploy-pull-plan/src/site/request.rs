@@ -45,7 +45,10 @@ pub struct Request {
     pub site: String,
     /// The id of its cluster: another channel of the same signer may have a site of that name.
     pub cluster: String,
-    /// By the site's clock.
+    /// That of the site's last report. A restore takes the ledger back, so it has to end all earlier requests.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub lineage: String,
+    /// The last time at which the site may begin it, by the site's clock.
     pub expires: Time,
     /// The login of the person who has asked, for the site's events.
     pub author: String,
@@ -59,20 +62,20 @@ pub struct Request {
 pub enum Errand {
     /// The logs of the pods whose names begin with `prefix`.
     Logs {
-        /// Of the pods.
+        /// The pods' namespace.
         namespace: String,
         /// Empty for all.
         prefix: String,
-        /// Of each container.
+        /// The number of lines of each container.
         lines: i64,
     },
     /// As `skep support-bundle`, without the machine's files.
     SupportBundle,
     /// Replaces the pods of a Deployment, StatefulSet or DaemonSet.
     Restart {
-        /// Of the workload.
+        /// The workload's namespace.
         namespace: String,
-        /// Of the workload.
+        /// The workload's name.
         name: String,
     },
     /// Has a backup made now.
@@ -82,10 +85,10 @@ pub enum Errand {
     },
     /// Replaces the keys that may sign releases and requests.
     Trust {
-        /// In PEM.
+        /// Public keys, in PEM.
         keys: Vec<String>,
     },
-    /// Of a later release.
+    /// A request that a later version of skep has added.
     #[serde(other)]
     Unknown,
 }
@@ -94,11 +97,11 @@ pub enum Errand {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct RequestOutcome {
-    /// Of the request.
+    /// The request's id.
     pub id: String,
-    /// How far it has got.
+    /// The request's progress.
     pub state: RequestState,
-    /// For people.
+    /// One line on the result, or the reason of a failure.
     pub message: String,
     /// The digest of the file that is its result.
     #[serde(skip_serializing_if = "is_default")]
@@ -163,7 +166,7 @@ impl fmt::Display for Errand {
 }
 
 impl RequestOutcome {
-    /// One without a file.
+    /// An outcome without a file.
     pub fn new(id: &str, state: RequestState, message: impl Into<String>) -> Self {
         Self {
             id: id.to_owned(),

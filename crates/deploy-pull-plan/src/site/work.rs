@@ -13,11 +13,11 @@ use crate::Access;
 pub struct SiteWork {
     /// False sends the report. True carries out the requests of `answer`, and sends the copy.
     pub is_errand: bool,
-    /// As far as the server knows it.
+    /// The report, as far as the server knows it.
     pub report: SiteReport,
     /// The object that fails.
     pub suspect: Option<Suspect>,
-    /// The channel's last one.
+    /// The channel's last answer.
     pub answer: Answer,
     /// The texts in the Secret of [`site_secret_name`], which the server has also without a quorum.
     pub stored: BTreeMap<String, String>,
@@ -30,7 +30,7 @@ pub struct SiteWork {
 pub struct Suspect {
     /// `Pod` or `Application`.
     pub kind: Kind,
-    /// Of the object.
+    /// The object's namespace and name.
     pub key: ObjectKey,
     /// Not masked yet.
     pub summary: String,

@@ -42,6 +42,7 @@ fn request(number: i64) -> Request {
         id: number.to_string(),
         site: "york".to_owned(),
         cluster: "c1".to_owned(),
+        lineage: "first".to_owned(),
         expires: Time::from_secs(1000 + number),
         author: String::new(),
         errand: Errand::SupportBundle,
@@ -52,6 +53,7 @@ fn york() -> SiteReport {
     let mut report = SiteReport {
         site: "york".to_owned(),
         cluster: "c1".to_owned(),
+        lineage: "first".to_owned(),
         ..SiteReport::default()
     };
     report.details.accepts = vec!["support-bundle".to_owned()];
@@ -109,6 +111,16 @@ fn only_a_signed_fresh_and_accepted_request_for_this_cluster_is_due() {
         ),
         ""
     );
+}
+
+#[test]
+fn a_restore_ends_the_requests_from_before_it() {
+    let restored = SiteReport {
+        lineage: "second".to_owned(),
+        ..york()
+    };
+    let outcome = Ledger::default().judge(&request(0), true, &restored, Time::from_secs(0));
+    assert_eq!(outcome.map(|outcome| outcome.state), Some(RequestState::Refused));
 }
 
 #[test]

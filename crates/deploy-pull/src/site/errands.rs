@@ -31,6 +31,9 @@ use crate::source::{channel, directory};
 const LOG_LINES_MAX: i64 = 10_000;
 const MESSAGE_BYTES_MAX: usize = 500;
 
+/// No copy is sent meanwhile.
+const RESTART_TIMEOUT: Duration = Duration::from_mins(3);
+
 /// The file of a request that no answer lists any more is kept this long: another stick may still ask for it.
 const RESULT_KEPT: Duration = Duration::from_hours(7 * 24);
 
@@ -163,7 +166,10 @@ async fn act(
                 let id = ResourceId::new(kind, namespace, name);
                 if reads::find(ctx, &id).await?.is_some() {
                     rollout::restart(ctx, &id, now().to_string()).await?;
-                    return Ok(format!("{id} restarts"));
+                    rollout::within(RESTART_TIMEOUT, rollout::until_complete(ctx, &id))
+                        .await
+                        .with_context(|| format!("{id} has new pods, which are not ready"))?;
+                    return Ok(format!("{id} has restarted"));
                 }
             }
             bail!("namespace {namespace} has no Deployment, StatefulSet or DaemonSet {name}")

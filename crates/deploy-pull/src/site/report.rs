@@ -16,7 +16,7 @@ use skep_deploy::support_bundle;
 use skep_deploy_bundle::SigningKey;
 use skep_deploy_fleet::{
     cipher::encrypt,
-    signed::{Purpose, short_key},
+    signed::{Purpose, short_key, short_keys},
 };
 use skep_deploy_pull_plan::{
     PullSpec,
@@ -208,6 +208,7 @@ async fn add_details(ctx: &Context, spec: &PullSpec, report: &mut SiteReport) {
     );
     let details = &mut report.details;
     details.room = room;
+    details.keys = short_keys(&source::public_keys(spec).unwrap_or_default());
     match findings {
         Ok(findings) => details.findings = findings,
         Err(error) => details

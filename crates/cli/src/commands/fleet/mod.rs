@@ -130,7 +130,10 @@ fn author() -> String {
     let login = ["SUDO_USER", "USER"]
         .into_iter()
         .find_map(|name| std::env::var(name).ok());
-    login.unwrap_or_else(|| format!("user {}", nix::unistd::getuid()))
+    login.unwrap_or_else(|| match nix::unistd::getuid() {
+        uid if uid.is_root() => "root".to_owned(),
+        uid => format!("user {uid}"),
+    })
 }
 
 /// The first names, and the number of the rest.

@@ -198,14 +198,16 @@ impl Status<'_> {
         if site.is_shared {
             notes.push("two clusters report under this name: give each a name and a new token with `skep fleet enroll`".to_owned());
         }
+        let installing = short_revision(&report.installing);
+        if !installing.is_empty() && !report.problem.contains(&installing) {
+            notes.push(format!("downloads or applies {installing}"));
+        }
         if !report.problem.is_empty() {
             notes.push(report.problem.clone());
-        } else if !report.installing.is_empty() {
-            notes.push(format!(
-                "downloads or applies {}",
-                short_revision(&report.installing)
-            ));
-        } else if self.plan.step(site) == Step::Installing && report.revision != self.plan.latest() {
+        } else if self.plan.step(site) == Step::Installing
+            && installing.is_empty()
+            && report.revision != self.plan.latest()
+        {
             notes.push("has been offered the release, and has not reported it yet".to_owned());
         }
         if !report.rejection.is_empty() && !site.passed.is_empty() && site.passed != report.revision {

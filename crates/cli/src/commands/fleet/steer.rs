@@ -88,7 +88,18 @@ pub(super) fn resume(args: &ChannelArgs) -> anyhow::Result<()> {
 
 pub(super) fn withdraw(args: &ChannelArgs) -> anyhow::Result<()> {
     let text = Channel::open(&args.channel)?.steer(|plan, sites| {
-        let mut text = format!("{} is withdrawn\n", short_revision(&plan.withdraw(now())?));
+        let revision = plan.withdraw(now())?;
+        let mut text = format!("{} is withdrawn\n", short_revision(&revision));
+        let installing = sites
+            .iter()
+            .filter(|(_, site)| site.report.installing == revision);
+        let installing = Vec::from_iter(installing.map(|(name, _)| name.as_str()));
+        if !installing.is_empty() {
+            text += &format!(
+                "It is being installed at {}: a new bundle takes its place there.\n",
+                some_of(installing.into_iter())
+            );
+        }
         let running = sites
             .iter()
             .filter(|(_, site)| plan.step(site) == Step::Withdrawn && site.report.rejection.is_empty());

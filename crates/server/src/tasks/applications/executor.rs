@@ -116,6 +116,7 @@ impl Executor<'_> {
         let successor = Successor {
             replica: &self.puller.replica,
             polls: self.polls,
+            sites: self.sites,
             app: self.app,
             spec,
             revision: &pull.revision,

@@ -11,6 +11,7 @@ use tokio::time::{Instant, sleep};
 
 use super::{
     polls::{Polls, Subscription},
+    sites::Sites,
     spec,
     status::write_condition,
 };
@@ -25,6 +26,7 @@ const TICK: Duration = Duration::from_secs(2);
 pub(super) struct Successor<'a> {
     pub replica: &'a Replica,
     pub polls: &'a Polls,
+    pub sites: &'a Sites,
     /// As it was before the pull.
     pub app: &'a Application,
     pub spec: &'a PullSpec,
@@ -81,12 +83,7 @@ impl Successor<'_> {
         is_requested: bool,
         subscription: &mut Subscription,
     ) -> Option<String> {
-        // A channel decides its waves by the outcome at each site.
-        let source = live
-            .spec
-            .source
-            .as_ref()
-            .filter(|source| source.site.is_empty())?;
+        let source = live.spec.source.as_ref()?;
         let is_forced = requests(live)[0] != requests(self.app)[0] && is_sync_requested(live);
         if !is_forced
             && source
@@ -95,6 +92,9 @@ impl Successor<'_> {
                 .is_some_and(|window| window.closed_until(now()).is_some())
         {
             return None;
+        }
+        if !source.site.is_empty() {
+            return self.find_in_channel(live);
         }
         let mut next = spec::of(self.replica, live, source).ok()?;
         // A process cleans its directory up.
@@ -112,6 +112,17 @@ impl Successor<'_> {
         let state = self.replica.view();
         let is_other = revision != self.revision || spec::settings(&next) != spec::settings(self.spec);
         let is_due = is_other
+            && unmet_dependency(live, &revision, &|key| state.get(key)).is_none()
+            && !is_hook_running(&state, live);
+        is_due.then_some(revision)
+    }
+
+    /// Reports go out during a release, so the channel's last answer is current. A halted channel offers the installed revision.
+    fn find_in_channel(&self, live: &Application) -> Option<String> {
+        let revision = self.sites.last_offer(live);
+        let installed = live.status.source.as_ref().map_or("", |status| &status.revision);
+        let state = self.replica.view();
+        let is_due = !["", installed, self.revision].contains(&revision.as_str())
             && unmet_dependency(live, &revision, &|key| state.get(key)).is_none()
             && !is_hook_running(&state, live);
         is_due.then_some(revision)

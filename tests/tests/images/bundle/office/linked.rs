@@ -128,6 +128,21 @@ fn the_office_names_the_cause_during_a_release_after_its_rollback_and_between_cr
 }
 
 #[test]
+fn a_corrected_release_does_not_wait_for_the_timeout_of_a_broken_one() {
+    let publisher = Publisher::open(&Loopback);
+    let site = york(&publisher, "--interval 2s --timeout 1h");
+    let probe = "readinessProbe: {periodSeconds: 1, exec: {command: [sh, -c, 'test -e /tmp/up']}}";
+    publisher.release("shop-2", &till("two", "exit 3", probe), "");
+    publisher.until(OF_YORK, &["york Installing shop-1@", "has exited with code 3"]);
+    publisher
+        .workstation
+        .prints("skep fleet withdraw shop", &["is being installed at york"]);
+    publisher.release("shop-3", &till("three", "exec /start", ""), "");
+    publisher.until(OF_YORK, &["york Healthy shop-3@"]);
+    assert_has(&site.ok(&["logs", "deployment/till"]), &["till three"]);
+}
+
+#[test]
 fn requests_run_once_and_only_those_that_the_site_accepts() {
     let publisher = Publisher::open(&Loopback);
     let office = &publisher.workstation;
@@ -137,7 +152,16 @@ fn requests_run_once_and_only_those_that_the_site_accepts() {
     office.ok(&format!(
         "{ask} logs default/till; {ask} support-bundle; {ask} restart default/absent"
     ));
-    office.ok(&format!("openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256 -out other.key; {ask} restart default/till --key other.key"));
+    office.ok("openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256 -out other.key");
+    office.refuses(
+        &format!("{ask} restart default/till --key other.key"),
+        "it trusts another key",
+    );
+    // Whoever controls the channel can skip that check.
+    office.ok(
+        "flock shop sh -ec 'cp -r shop other; jq \"del(.report.details.keys)\" shop/sites/york.json >other/sites/york.json; \
+         skep fleet ask other --site york restart default/till --key other.key; mv other/sites/york.json shop/sites'",
+    );
     publisher.until(
         OF_YORK,
         &[
@@ -156,11 +180,11 @@ fn requests_run_once_and_only_those_that_the_site_accepts() {
     office.ok(&format!(
         "{ask} restart default/till; cp shop/sites/york.json asked.json"
     ));
-    publisher.until(OF_YORK, &["Done: deployment.apps/till restarts"]);
+    publisher.until(OF_YORK, &["Done: deployment.apps/till has restarted"]);
     let generation = site.object("deployment/till")["metadata"]["generation"].clone();
     // A channel that has gone back to a backup lists the request again.
     office.ok("jq '.requests[-1].outcome = null' asked.json >again; mv again shop/sites/york.json");
-    publisher.until(OF_YORK, &["Done: deployment.apps/till restarts"]);
+    publisher.until(OF_YORK, &["Done: deployment.apps/till has restarted"]);
     assert_eq!(
         site.object("deployment/till")["metadata"]["generation"],
         generation

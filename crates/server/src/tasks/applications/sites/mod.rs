@@ -107,6 +107,11 @@ impl Sites {
         self.site(app).notes.locked().pulling = pulling;
     }
 
+    /// The revision in the channel's last answer; empty for none.
+    pub(super) fn last_offer(&self, app: &Application) -> String {
+        self.site(app).notes.locked().answer.revision.clone()
+    }
+
     /// The offer of an exchange with the present report that began at `since` or later, and when that has ended.
     pub(super) async fn exchange(&self, key: &ObjectKey, since: Instant) -> (Offer, Instant) {
         let Some(site) = self

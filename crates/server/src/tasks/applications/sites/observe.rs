@@ -113,6 +113,7 @@ fn report(replica: &Replica, state: &State, app: &Application, notes: &Notes) ->
     let mut report = SiteReport {
         version: env!("CARGO_PKG_VERSION").to_owned(),
         cluster: replica.store.cluster_id().to_owned(),
+        lineage: format!("{:.8}", replica.store.lineage()),
         reporter: format!("{:.8}-{}", *PROCESS, replica.store.term().0),
         installing: Some(notes.pulling.installing.clone())
             .filter(|next| *next != revision)
