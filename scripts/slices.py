@@ -62,6 +62,10 @@ def proofs() -> list[Slice]:
         tests("endurance", "--test operations --run-ignored only site::endurance", 11, "SKEP_MINUTES=10"),
         from_release(tests("upgrade", "--test operations --run-ignored only site::upgrade", 5)),
         from_release(tests("released-fleet", "--test images --run-ignored only office::released", 2)),
+        *(
+            tests(f"fleet-year-{half}", "--test operations --run-ignored only --no-capture site::matrix::year", 14, f"SKEP_MONTHS={months}")
+            for half, months in [(1, "1-6"), (2, "7-12")]
+        ),
         tests("compose-days", "--test operations --run-ignored only site::stacks", 10, "SKEP_SEED=$SEED"),
         tests("dashboard-personas", "--test operations dashboard_operations --test-threads 2", 12, "PERSONAS=0,1,2,3"),
         tests("policy-pairs", "-p skep-net-kernel --run-ignored only", 6),
@@ -80,7 +84,7 @@ def matrix() -> list[Slice]:
     parts |= {"data-disks": "ClassDisk,PathDisk"}
     once = {"repository": "RepositoryDisk", "network": "NameServer,Dhcp,Webhook", "sources": "Registry,Git,Vault", "acme": "Acme"}
     sites = {"2": (2, 2), "1": (1, 1), "3": (3, 3), "2-server": (2, 1), "3-leader": (3, 1)}
-    args = "--test operations --run-ignored only --no-capture site::matrix"
+    args = "--test operations --run-ignored only --no-capture site::matrix::each"
     return [
         tests(f"matrix-{site}-{group}", args, 14, f"SKEP_MACHINES={machines} SKEP_VICTIM={victim} SKEP_CELLS={cells}")
         for site, (machines, victim) in sites.items()

@@ -7,6 +7,7 @@
 mod cell;
 mod outside;
 mod shop;
+mod year;
 
 use std::{
     env,

@@ -219,7 +219,7 @@ impl Shop {
 }
 
 /// Boots a machine whose disks are file systems of their own.
-fn boot(site: &mut Site, machine: u8, has_engine_disk: bool) {
+pub(super) fn boot(site: &mut Site, machine: u8, has_engine_disk: bool) {
     site.boot(machine);
     if has_engine_disk {
         site.ok(machine, "kill $(cat /run/docker.pid)");
@@ -238,7 +238,7 @@ fn boot(site: &mut Site, machine: u8, has_engine_disk: bool) {
     site.ok(machine, "ip link set eth0 gso_max_segs 1");
 }
 
-fn lines(findings: &Value) -> impl Iterator<Item = String> {
+pub(super) fn lines(findings: &Value) -> impl Iterator<Item = String> {
     let findings = findings.as_array().into_iter().flatten();
     findings.map(|finding| {
         ["code", "problem", "remedy"]
