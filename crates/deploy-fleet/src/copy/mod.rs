@@ -219,7 +219,7 @@ impl Parcel {
 }
 
 /// The [`SiteCopy::digest`] of the copy with these hashes, in their order.
-pub fn digest_of_index<'a>(hashes: impl IntoIterator<Item = &'a String>) -> String {
+fn digest_of_index<'a>(hashes: impl IntoIterator<Item = &'a String>) -> String {
     digest_of(String::from_iter(hashes.into_iter().map(String::as_str)).as_bytes()).hex()[..32].to_owned()
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use serde::{Deserialize, de::IgnoredAny};
 use serde_json::Value;
 use skep_api::{Kind, Namespace, Object, marks::PREFIX};
 use skep_state::State;
@@ -20,6 +21,23 @@ pub struct Contents {
 }
 
 impl SiteCopy {
+    /// Drops the events and logs, which are most of a copy, and decide nothing.
+    pub(crate) fn without_history(mut self) -> Self {
+        #[derive(Deserialize)]
+        #[serde(rename_all = "camelCase")]
+        enum Outline<'a> {
+            Object { kind: &'a str },
+            Log(IgnoredAny),
+        }
+        self.lines.retain(|_, line| {
+            !matches!(
+                serde_json::from_str(line),
+                Ok(Outline::Object { kind: "Event" } | Outline::Log(_))
+            )
+        });
+        self
+    }
+
     /// Decodes the lines.
     pub fn contents(&self) -> Contents {
         let mut logs = Logs::default();

@@ -82,6 +82,17 @@ fn a_copy_brings_no_credentials_and_nothing_that_a_server_would_call() {
 }
 
 #[test]
+fn a_rehearsal_needs_neither_events_nor_logs() {
+    let mut kept = of([1]);
+    kept.add_gap("the pods".to_owned());
+    kept.add_object(json!({"apiVersion": "example.com/v1", "kind": "Database"}));
+    let mut copy = kept.clone();
+    copy.add_object(json!({"apiVersion": "v1", "kind": "Event", "involvedObject": {"kind": "Pod"}}));
+    copy.add_log(&LogName::default(), "a line\n");
+    assert_eq!(copy.without_history(), kept);
+}
+
+#[test]
 fn a_bomb_is_refused() {
     let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
     writeln!(encoder, "{{}}").unwrap();

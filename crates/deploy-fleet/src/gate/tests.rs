@@ -483,3 +483,27 @@ fn the_findings_of_an_ordinary_update_are_no_trouble() {
         [None, Some(Level::Degraded)]
     );
 }
+
+#[test]
+fn another_fault_at_a_failing_site_is_another_finding_of_the_office() {
+    let now = Time::from_secs(0);
+    let id = |code: &str| {
+        let mut report = SiteReport::default();
+        report.details.findings.push(SiteFinding {
+            code: code.to_owned(),
+            severity: "critical".to_owned(),
+            subject: "node/m1".to_owned(),
+            ..SiteFinding::default()
+        });
+        let mut site = Site::default();
+        site.record_report(report, now);
+        Plan::default().findings(&[("york".to_owned(), site)].into(), ("shop", "shop/"), now)[0].id()
+    };
+    assert_eq!(
+        ["NodeNotReady", "EngineFailing"].map(id),
+        [
+            "SiteFailing site/shop/york NodeNotReady",
+            "SiteFailing site/shop/york EngineFailing"
+        ]
+    );
+}

@@ -139,6 +139,13 @@ impl Plan {
             let Some(Trouble { level, cause }) = self.trouble(site, now) else {
                 continue;
             };
+            // A receiver hears only of new findings, so another fault at a failing site has to be one.
+            let theirs = site
+                .report
+                .details
+                .findings
+                .iter()
+                .find(|finding| one_line(&title(finding)) == cause);
             let (code, cause) = match level {
                 Level::Failing => (Code::SiteFailing, cause),
                 Level::Degraded => (Code::SiteDegraded, cause),
@@ -148,12 +155,14 @@ impl Plan {
                 ),
             };
             let problem = format!("site {name} of {channel}: {cause}");
-            findings.push(Finding::new(
+            let mut finding = Finding::new(
                 code,
                 Subject::Site(channel, name),
                 problem,
                 format!("{status} --site {name}"),
-            ));
+            );
+            finding.of_part(theirs.map_or("", |theirs| &theirs.code));
+            findings.push(finding);
         }
         findings
     }

@@ -28,7 +28,7 @@ pub use self::{
     release::{Child, Part, Release},
 };
 use crate::{
-    Channel,
+    Channel, SiteCopy,
     channel::now,
     gate::{Plan, Site},
     signed::long_key,
@@ -113,7 +113,7 @@ impl Channel {
     }
 
     fn fit(&self, name: &str, site: &Site, release: &Release, running: Option<&Release>, now: Time) -> Fit {
-        let (Some(stamp), Ok(copy)) = (&site.copy, self.copy(name)) else {
+        let (Some(stamp), Ok(copy)) = (&site.copy, self.copy(name).map(SiteCopy::without_history)) else {
             return Fit::Unknown("has a copy that cannot be read".to_owned());
         };
         let stage = Stage {

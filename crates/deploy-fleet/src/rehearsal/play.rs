@@ -8,7 +8,7 @@ use skep_deploy_pull_plan::site::SiteReport;
 use skep_image_registry::Platform;
 
 use super::{Fit, Part, Release, wanted::Wanted};
-use crate::{copy::Contents, gate::one_line};
+use crate::{copy::Contents, gate::one_line, signed::long_key};
 
 /// All that the office knows of one site.
 pub struct Stage<'a> {
@@ -51,9 +51,12 @@ pub fn play(release: &Release, stage: &Stage<'_>) -> Fit {
     {
         notes.doubt("has a copy from before its last release");
     }
-    if !release.is_signed_by(&Vec::from_iter(
-        source.keys.iter().filter_map(|key| key.parse().ok()),
-    )) {
+    // A copy may be older than the report.
+    let keys = match &stage.report.details.keys[..] {
+        [] => Vec::from_iter(source.keys.iter().filter_map(|key| key.parse().ok())),
+        reported => reported.iter().map(|key| long_key(key)).collect(),
+    };
+    if !release.is_signed_by(&keys) {
         notes.fail("trusts another key");
     }
     notes.check_disks(release, stage);

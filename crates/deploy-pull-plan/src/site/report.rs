@@ -142,7 +142,7 @@ pub struct Cause {
     pub revision: String,
     /// Names no pod, so that sites with the same fault have the same text.
     pub summary: String,
-    /// The end of the failing container's log.
+    /// The end of the failing container's log, or the scheduler's reasons.
     #[serde(skip_serializing_if = "is_default")]
     pub lines: Vec<String>,
 }

@@ -34,6 +34,8 @@ pub struct Suspect {
     pub key: ObjectKey,
     /// Not masked yet.
     pub summary: String,
+    /// The details that differ from site to site, if no container has any last lines. Not masked yet.
+    pub details: String,
     /// The failing container, and whether its previous run has the last words.
     pub log: Option<(String, bool)>,
 }

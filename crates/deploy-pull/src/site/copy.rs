@@ -9,7 +9,7 @@ use skep_client::{Context, discovery, errors::if_permitted, reads::Listing};
 use skep_deploy_fleet::{
     SiteCopy,
     cipher::encrypt,
-    copy::{Head, Index, digest_of_index},
+    copy::{Head, Index},
     signed::short_key,
 };
 use skep_deploy_pull_plan::{
@@ -72,11 +72,11 @@ async fn post(spec: &PullSpec, work: &SiteWork, copy: &SiteCopy) -> anyhow::Resu
         .lines()
         .map(str::to_owned)
         .collect();
-    let has_base = digest_of_index(&index) == *known;
-    let is_done = if copy.digest() == *known {
-        is_taken(&format!("copy/{known}"), Vec::new()).await?
+    // The answer may be older than the last upload, so the index is the better guess at the channel's copy.
+    let is_done = if copy.digest() == *known || copy.index() == index {
+        is_taken(&format!("copy/{}", copy.digest()), Vec::new()).await?
     } else {
-        has_base && is_taken("copy", copy.pack(Some(&index), key.as_ref())?).await?
+        !index.is_empty() && is_taken("copy", copy.pack(Some(&index), key.as_ref())?).await?
     };
     if !is_done {
         is_taken("copy", copy.pack(None, key.as_ref())?).await?;

@@ -285,13 +285,14 @@ async fn cause(ctx: &Context, mask: &Mask, suspect: &Suspect, revision: &str) ->
         kind,
         key,
         summary,
+        details,
         log,
     } = suspect;
     ensure!(mask.covers(&key.namespace), "it is in another namespace");
     reads::get(ctx, &ResourceId::new(*kind, &key.namespace, &key.name))
         .await
         .context("the account may not read it")?;
-    let mut text = String::new();
+    let mut text = mask.redactor.text(details).replace("; ", "\n");
     if let Some((container, previous)) = log.clone() {
         let request = LogsRequest {
             namespace: key.namespace.clone(),

@@ -265,6 +265,7 @@ fn suspect(
         kind: Kind::Pod,
         key: pod.key(),
         summary,
+        details: String::new(),
         log,
     };
     // The failed Job of a CronJob has a finding of its own, and stays for days.
@@ -315,7 +316,14 @@ fn suspect(
         Condition::find(&pod.status.conditions, "PodScheduled")
             .is_some_and(|scheduled| scheduled.reason == "Unschedulable")
     };
-    if let Some((pod, owner)) = pods().find(|(pod, _)| is_late(pod) || is_unplaced(pod)) {
+    if let Some((pod, owner)) = pods().find(|(pod, _)| is_unplaced(pod)) {
+        // The scheduler's message counts and names the site's nodes.
+        return Some(Suspect {
+            details: pod_obstacle(pod, now),
+            ..of_pod(pod, format!("{owner}: no node takes its pod"), None)
+        });
+    }
+    if let Some((pod, owner)) = pods().find(|(pod, _)| is_late(pod)) {
         let running = statuses(pod).find(|status| !status.ready && status.state.running.is_some());
         return Some(of_pod(
             pod,
@@ -332,6 +340,7 @@ fn suspect(
                 kind: Kind::Application,
                 key: child.key(),
                 summary: format!("application {}: {}", child.key(), synced.message),
+                details: String::new(),
                 log: None,
             })
     })
