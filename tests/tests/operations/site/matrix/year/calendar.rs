@@ -20,7 +20,7 @@ pub(super) const YEAR: [(Release, Option<[Cell; 3]>); 12] = [
         Release::Image("amd64"),
         Some([
             Cell(DataDisk, Full),
-            Cell(RepositoryDisk, Full),
+            Cell(RepositoryDisk, NoInodes),
             Cell(ClassDisk, Late),
         ]),
     ),
@@ -52,8 +52,11 @@ pub(super) const YEAR: [(Release, Option<[Cell; 3]>); 12] = [
 
 const USUAL_MEMORY_MIB: u32 = 32;
 
-/// Writes `image.tar`, with the files of the tests' image under the architecture `$arch`.
-const IMAGE: &str = r#"rm -rf image; mkdir image; docker export $(docker create $IMAGE) >image/layer.tar
+/// Writes `image.tar`, with the files of the tests' image under the architecture `$arch`. For ARM, its program is
+/// marked as one for no processor, which no emulator runs either.
+const IMAGE: &str = r#"rm -rf image; mkdir -p image/root; docker export $(docker create $IMAGE) | tar -x -C image/root
+[ $arch = amd64 ] || printf '\0' | dd of=image/root/bin/busybox bs=1 seek=18 conv=notrunc
+tar -cf image/layer.tar -C image/root .
 echo "{\"os\": \"linux\", \"architecture\": \"$arch\", \"rootfs\": {\"type\": \"layers\", \"diff_ids\": [\"sha256:$(sha256sum <image/layer.tar | cut -c-64)\"]}}" >image/config.json
 echo "[{\"Config\": \"config.json\", \"RepoTags\": [\"skep-test/db:$arch\"], \"Layers\": [\"layer.tar\"]}]" >image/manifest.json
 tar -cf image.tar -C image manifest.json config.json layer.tar"#;
@@ -136,6 +139,11 @@ impl Release {
         matches!(self, Self::Crashing | Self::FailingMigration)
     }
 
+    /// True if its rehearsal has to fail at this real site.
+    pub(super) fn is_foreseeably_bad_at(self, site: &str) -> bool {
+        self == Self::OtherClaim || self.cause_at(site).is_some() && !self.has_bug()
+    }
+
     /// The words with which the office has to explain its failure at a real site; `None` if it runs there.
     pub(super) fn cause_at(self, site: &str) -> Option<&'static [&'static str]> {
         match self {
@@ -146,8 +154,11 @@ impl Release {
                 "db logs in with [removed]",
             ]),
             Self::FailingMigration => Some(&["job/migrate", "code 7", "column exists"]),
-            Self::Memory(mib) if mib > 1 << 20 => Some(&["deployment/db", "memory"]),
-            Self::Image("arm64") => Some(&["skep-test/db", "amd64"]),
+            Self::Memory(mib) if mib > 1 << 20 => Some(&[
+                "deployment/db in default: no node takes its pod",
+                "too little memory",
+            ]),
+            Self::Image("arm64") => Some(&["deployment/db", "exec format error"]),
             Self::SecondService if site == "nat" => Some(&["exceeded quota"]),
             Self::OtherKey => Some(&["signed with another key"]),
             _ => None,

@@ -59,13 +59,27 @@ fn ship(fleet: &Fleet, twins: &mut [Twin], release: Release, month: usize) -> Ve
     let is_first = fleet.status()["release"] == "";
     fleet.site.ok(OFFICE, &release.build(month));
     let mut answers = Answers::new();
-    // A copy follows its site's report by some seconds.
-    within(ENDED_WITHIN, || {
+    let mut wrong = Vec::new();
+    let expected = |name: &str| {
+        if release.is_foreseeably_bad_at(name) {
+            "fails"
+        } else {
+            "fits"
+        }
+    };
+    // A copy may still show the last release or fault. Even then, it must not let a bad release fit.
+    let is_foreseen = within(ENDED_WITHIN, || {
         answers = rehearse(fleet);
-        is_first || REAL.iter().all(|name| answers[*name].0 != "unknown")
+        let is_missed = |name: &&str| answers[*name].0 == "fits" && expected(name) == "fails";
+        wrong.extend(
+            REAL.into_iter()
+                .filter(is_missed)
+                .map(|name| format!("it fits at {name}")),
+        );
+        is_first || REAL.into_iter().all(|name| answers[name].0 == expected(name))
     });
     eprintln!("REHEARSAL {answers:?}");
-    let mut wrong = Vec::new();
+    wrong.extend((!is_foreseen).then(|| format!("the rehearsal says {answers:?}")));
     let publish = "skep fleet publish shop next.bundle --skip-signature --waves 100% --max-failures 99 --min-healthy 0s";
     if release == Release::OtherClaim {
         let refused = fleet.site.run(OFFICE, publish);
@@ -100,9 +114,6 @@ fn ship(fleet: &Fleet, twins: &mut [Twin], release: Release, month: usize) -> Ve
             Some(words) => site["step"] == "Failed" && words.iter().all(|word| told.contains(word)),
         };
         wrong.extend((!is_right).then(|| format!("the office has {site}")));
-        wrong.extend(
-            (answers[name].0 == "unknown" && !is_first).then(|| format!("{name}: {:?}", answers[name])),
-        );
     }
     fleet.await_copy();
     twins.iter_mut().for_each(|twin| twin.take(fleet, release));
@@ -156,10 +167,11 @@ fn suffer(fleet: &Fleet, cells: [Cell; 3]) -> Vec<String> {
                 cell.marks()
             };
             let names = |text: &String| marks.iter().any(|mark| text.contains(mark));
-            let is_told = names(&trouble)
-                && heard
-                    .iter()
-                    .any(|line| line.contains(&format!("site {name} of")) && names(line));
+            let is_heard = heard
+                .iter()
+                .any(|line| line.contains(&format!("site {name} of")) && names(line));
+            // Receivers hear of a mere warning only after minutes.
+            let is_told = names(&trouble) && (is_heard || trouble.contains("Degraded"));
             if is_told {
                 eprintln!(
                     "CELL {cell} at {name}: told after {} s: {trouble}",
