@@ -28,6 +28,28 @@ const LOG_LINES: i64 = 200;
 /// In the spec's directory: the hashes of the copy that the channel has last taken.
 const INDEX: &str = "index";
 
+/// The form in which a copy is posted.
+#[derive(Debug, PartialEq, Eq)]
+enum Upload {
+    Digest,
+    Difference,
+    Whole,
+}
+
+impl Upload {
+    /// The smallest one that the channel is likely to take. `answered` is the digest in its last answer, which may be older than the
+    /// upload that has left `index`.
+    fn first(copy: &SiteCopy, index: &Index, answered: &str) -> Self {
+        if copy.digest() == answered || copy.index() == *index {
+            Self::Digest
+        } else if index.is_empty() {
+            Self::Whole
+        } else {
+            Self::Difference
+        }
+    }
+}
+
 pub(super) async fn send(ctx: &Context, spec: &PullSpec, work: &SiteWork) -> anyhow::Result<()> {
     if work.report.share < Share::State || !work.answer.takes_copies {
         return Ok(());
@@ -65,18 +87,17 @@ async fn post(spec: &PullSpec, work: &SiteWork, copy: &SiteCopy) -> anyhow::Resu
         let response = channel::call(spec, Method::POST, path, body, UPLOAD_TIMEOUT).await?;
         anyhow::Ok(response.status() != StatusCode::CONFLICT && accepted(&response).map(|_| true)?)
     };
-    let (known, key) = (&work.answer.copy, stored::key(work));
+    let key = stored::key(work);
     let file = spec.directory.join(INDEX);
     let index: Index = fs::read_to_string(&file)
         .unwrap_or_default()
         .lines()
         .map(str::to_owned)
         .collect();
-    // The answer may be older than the last upload, so the index is the better guess at the channel's copy.
-    let is_done = if copy.digest() == *known || copy.index() == index {
-        is_taken(&format!("copy/{}", copy.digest()), Vec::new()).await?
-    } else {
-        !index.is_empty() && is_taken("copy", copy.pack(Some(&index), key.as_ref())?).await?
+    let is_done = match Upload::first(copy, &index, &work.answer.copy) {
+        Upload::Digest => is_taken(&format!("copy/{}", copy.digest()), Vec::new()).await?,
+        Upload::Difference => is_taken("copy", copy.pack(Some(&index), key.as_ref())?).await?,
+        Upload::Whole => false,
     };
     if !is_done {
         is_taken("copy", copy.pack(None, key.as_ref())?).await?;
@@ -126,4 +147,28 @@ async fn read(ctx: &Context, share: Share) -> anyhow::Result<SiteCopy> {
             .for_each(|object| copy.add_object(mask.redactor.object(object, !kind.is_custom())));
     }
     Ok(copy)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_answer_from_before_the_last_upload_does_not_cost_a_whole_copy() {
+        let [answered, uploaded, next] = ["a", "b", "c"].map(|gap| {
+            let mut copy = SiteCopy::default();
+            copy.add_gap(gap.to_owned());
+            copy
+        });
+        let first = |copy, index| Upload::first(copy, index, &answered.digest());
+        let (index, lost) = (uploaded.index(), Index::new());
+        assert_eq!(
+            [first(&uploaded, &index), first(&next, &index)],
+            [Upload::Digest, Upload::Difference]
+        );
+        assert_eq!(
+            [first(&answered, &lost), first(&next, &lost)],
+            [Upload::Digest, Upload::Whole]
+        );
+    }
 }

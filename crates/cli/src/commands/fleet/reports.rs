@@ -199,7 +199,8 @@ impl Status<'_> {
             notes.push("two clusters report under this name: give each a name and a new token with `skep fleet enroll`".to_owned());
         }
         let installing = short_revision(&report.installing);
-        if !installing.is_empty() && !report.problem.contains(&installing) {
+        // The problem of a rejected release says nothing of the next one.
+        if !installing.is_empty() && (report.problem.is_empty() || !report.rejection.is_empty()) {
             notes.push(format!("downloads or applies {installing}"));
         }
         if !report.problem.is_empty() {

@@ -4,6 +4,7 @@ mod dark;
 mod linked;
 mod rehearsal;
 mod released;
+mod restored;
 
 use skep_tests::{SLEEPER, eventually};
 
