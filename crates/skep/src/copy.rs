@@ -1,6 +1,10 @@
 //! `skep app serve-copy DIRECTORY`, which `skep fleet open` and the dashboard start. It is here because it runs a server.
 
-use std::{io, path::PathBuf, process::ExitCode};
+use std::{
+    io,
+    path::{Path, PathBuf},
+    process::ExitCode,
+};
 
 use skep_cli::output;
 use skep_deploy_fleet::copy::CopyAccess;
@@ -16,17 +20,17 @@ pub(crate) fn requested() -> Option<PathBuf> {
 }
 
 /// Serves until standard input ends, and then deletes the directory.
-pub(crate) fn run(directory: PathBuf) -> anyhow::Result<ExitCode> {
+pub(crate) fn run(directory: &Path) -> anyhow::Result<ExitCode> {
     skep_deploy_pull::frame::limit(&[])?;
-    let running = skep_server::run_copy(&directory, MANUAL, |access| {
+    let own = directory.to_owned();
+    let running = skep_server::run_copy(directory, MANUAL, |access| {
         output::write_bytes(format!("{}\n", serde_json::json!(access)).as_bytes()).ok();
-    });
-    std::thread::spawn(move || {
-        io::copy(&mut io::stdin(), &mut io::sink()).ok();
-        if directory.join("server").is_dir() {
-            std::fs::remove_dir_all(directory).ok();
-        }
-        std::process::exit(0);
+        // Only now is it certain that the directory is that of a copy.
+        std::thread::spawn(move || {
+            io::copy(&mut io::stdin(), &mut io::sink()).ok();
+            std::fs::remove_dir_all(own).ok();
+            std::process::exit(0);
+        });
     });
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
     let runtime = runtime

@@ -42,7 +42,7 @@ fn main() -> ExitCode {
         return operation::run().unwrap_or_else(|error| skep_cli::exit_code(&error));
     }
     if let Some(directory) = copy::requested() {
-        return copy::run(directory).unwrap_or_else(|error| skep_cli::exit_code(&error));
+        return copy::run(&directory).unwrap_or_else(|error| skep_cli::exit_code(&error));
     }
     let cli = match Cli::from_args() {
         Ok(cli) => cli,

@@ -75,6 +75,12 @@ fn a_copy_answers_as_its_site_does_and_takes_no_write() {
     }
     publisher.knows_no_password();
 
+    office.refuses(
+        "mkdir -p data/server; skep app serve-copy data",
+        "cannot read the copy",
+    );
+    assert!(office.path("data/server").is_dir(), "only a copy is deleted");
+
     publisher.at(&site, "skep set env deployment/till HOTFIX=1");
     publisher.until(
         "skep fleet status --channel shop --problems",
