@@ -52,31 +52,45 @@ pub(super) async fn objects(
     Ok(Some(objects))
 }
 
-/// The objects without the data of ConfigMaps and Secrets. `None` if they depend on a site: for its values or keys, or as a stack.
+/// The objects without the values of ConfigMaps and Secrets. `None` if they depend on a site: for its values or keys, or as a stack.
 pub(super) fn for_rehearsal(spec: &PullSpec, objects: &[Value]) -> Option<Vec<Value>> {
     let has_site_values = spec.values.is_some()
         || spec.values_from.iter().any(Option::is_some)
         || spec.variables != spec.source.substitute;
     let reduced = |object: &Value| {
         let header = Header::of(object);
-        let mut object = object.clone();
-        let fields = object.as_object_mut()?;
+        let fields = object.as_object()?;
         if matches!(header.kind(), "ConfigMap" | "Secret" | "CustomResourceDefinition") {
-            let metadata = json!({"name": header.name(), "namespace": header.namespace()});
-            return Some(
-                json!({"apiVersion": header.api_version(), "kind": header.kind(), "metadata": metadata}),
-            );
+            return Some(outline(object));
         }
         // With a key, any object may be one that was decrypted.
         let is_plain =
             spec.age_keys.is_empty() && !fields.contains_key("sops") && header.label(STACK).is_none();
-        is_plain.then_some(object)
+        is_plain.then(|| object.clone())
     };
     objects
         .iter()
         .map(reduced)
         .collect::<Option<_>>()
         .filter(|_| !has_site_values)
+}
+
+/// An object's identity, and the keys of its data: a rehearsal checks the keys that pods refer to.
+fn outline(object: &Value) -> Value {
+    let header = Header::of(object);
+    let metadata = json!({"name": header.name(), "namespace": header.namespace()});
+    let identity = [
+        ("apiVersion", json!(header.api_version())),
+        ("kind", json!(header.kind())),
+        ("metadata", metadata),
+    ];
+    let keys = ["data", "stringData", "binaryData"]
+        .into_iter()
+        .filter_map(|field| {
+            let keys = object.get(field)?.as_object()?.keys();
+            Some((field, Value::from_iter(keys.map(|key| (key.as_str(), "")))))
+        });
+    Value::from_iter(identity.into_iter().chain(keys))
 }
 
 fn compose(spec: &PullSpec, root: &Path) -> anyhow::Result<Vec<Value>> {
@@ -112,5 +126,19 @@ fn check_images(objects: &[Value]) -> anyhow::Result<()> {
     {
         Some(name) => bail!("the image {name} depends on a variable or a key of the site"),
         None => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_secret_keeps_its_keys_for_a_rehearsal_and_loses_its_values() {
+        let secret = |password| json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "login", "namespace": "shop"}, "stringData": {"password": password}});
+        assert_eq!(
+            for_rehearsal(&PullSpec::default(), &[secret("hunter2")]),
+            Some(vec![secret("")])
+        );
     }
 }
