@@ -20,7 +20,7 @@ pub struct Preview {
     pub applications: Vec<Rendered>,
 }
 
-/// One application.
+/// The objects that one Application of the sources renders to.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Rendered {
     /// Of the Application.

@@ -17,7 +17,7 @@ use crate::{
 const OPEN_MAX: usize = 10;
 const KEPT_MAX: usize = 20;
 
-/// One errand for any number of sites.
+/// The part of a request that is the same for every site.
 pub struct Asking<'a> {
     /// The work.
     pub errand: Errand,

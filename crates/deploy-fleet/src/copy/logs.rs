@@ -8,7 +8,7 @@ use skep_api::{Time, hash::fnv};
 /// The mean number of lines in a chunk.
 const CHUNK_LINES: u64 = 16;
 
-/// One run of one container.
+/// Identifies the log of a container's present or previous run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(default)]
 pub struct LogName {

@@ -66,7 +66,7 @@ pub struct Head {
     pub removed: Vec<String>,
 }
 
-/// One line. Those of later releases are kept, and not read.
+/// A line of a copy. Entries that a later skep has added are kept, and not read.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 enum Entry {

@@ -23,7 +23,7 @@ const SILENCE_OF_STICKS: Duration = Duration::from_hours(30 * 24);
 /// A site cannot put off being overdue for ever.
 const INTERVAL_MAX: Duration = Duration::from_hours(24);
 
-/// Its times are by the channel's clock.
+/// A channel's record of a site. Its times are by the channel's clock.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Site {
@@ -55,7 +55,7 @@ pub struct Site {
     pub is_held: bool,
     /// The revision that a person has chosen for it.
     pub pinned: String,
-    /// How long it may be silent; 0 for the default.
+    /// The time without a report after which the site is overdue; 0 for the default.
     pub overdue_seconds: u64,
     /// Set while the channel has a copy of the site.
     pub copy: Option<CopyStamp>,

@@ -15,7 +15,7 @@ use super::{Plan, Site, Sites};
 /// The worst problem of a site.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct Trouble {
-    /// How bad it is.
+    /// The problem's severity.
     pub level: Level,
     /// Its deepest cause, in one line. Sites with the same fault have the same text.
     pub cause: String,

@@ -10,7 +10,7 @@ use skep_image_registry::Platform;
 use super::{Fit, Part, Release, wanted::Wanted};
 use crate::{copy::Contents, gate::one_line, signed::long_key};
 
-/// All that the office knows of one site.
+/// The input of a rehearsal for one site: its copy, its report and its running release.
 pub struct Stage<'a> {
     /// The objects of the site's copy.
     pub contents: &'a Contents,

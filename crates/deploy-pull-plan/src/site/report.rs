@@ -128,7 +128,7 @@ pub struct SiteFinding {
     pub subject: String,
     /// When it began, by the site's clock.
     pub since: Option<Time>,
-    /// One line.
+    /// The finding's message, masked.
     pub problem: String,
     /// The next step at the site.
     pub remedy: String,
