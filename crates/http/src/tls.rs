@@ -162,8 +162,8 @@ async fn handshake(config: ClientConfig, connection: Connection, host: &str) -> 
     ))
 }
 
-/// The usual verification, except that a certificate of the bundle itself may be presented although it is marked as a CA:
-/// `openssl req -x509` makes such ones, and Kubernetes accepts them.
+/// The usual verification, except that a certificate of the bundle is trusted by itself, as in Go: whoever has issued it, and
+/// also if it is marked as a CA.
 #[derive(Debug)]
 struct Verifier {
     /// `None` accepts any certificate, also one whose signatures webpki cannot check: X.509 v1, or a short RSA key.
@@ -231,10 +231,10 @@ impl ServerCertVerifier for Verifier {
             return Ok(ServerCertVerified::assertion());
         };
         match usual.verify_server_cert(leaf, intermediates, name, ocsp, now) {
-            // The validity period is checked before the CA flag, and has errors of its own.
-            Err(Error::InvalidCertificate(CertificateError::Other(_)))
-                if self.bundle.iter().any(|trusted| trusted[..] == leaf[..]) =>
-            {
+            // The validity period is checked before the CA flag and the issuer, and has errors of its own.
+            Err(Error::InvalidCertificate(
+                CertificateError::Other(_) | CertificateError::UnknownIssuer | CertificateError::BadSignature,
+            )) if self.bundle.iter().any(|trusted| trusted[..] == leaf[..]) => {
                 verify_server_name(&ParsedCertificate::try_from(leaf)?, name)?;
                 Ok(ServerCertVerified::assertion())
             }
