@@ -84,6 +84,15 @@ impl Observed {
         self.attachments.get(container)?.obstacle.as_deref()
     }
 
+    /// True if the container's image, its devices or its start have failed, and not succeeded since.
+    pub(crate) fn has_failed_to_start(&self, container: &str) -> bool {
+        let steps = [
+            Work::Image(container.to_owned()),
+            Work::Start(container.to_owned()),
+        ];
+        self.device_obstacle(container).is_some() || steps.iter().any(|step| self.failed.contains_key(step))
+    }
+
     /// True if a device of the run has been unplugged since its creation.
     pub(crate) fn has_lost_device(&self, container: &str, run: &Run) -> bool {
         self.attachments

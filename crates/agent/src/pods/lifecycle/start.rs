@@ -37,15 +37,12 @@ pub(super) fn plan(desired: &Desired, observed: &Observed, now: Time, plan: &mut
     if end::plan_sidecars_of_done(desired, observed, now, plan) {
         return remove_old_runs(observed, plan);
     }
+    let mut is_turn = volumes && address && devices && holder;
     for (container, role) in due(desired, observed, now) {
         let next = next(desired, observed, container, role, now);
-        advance(
-            observed,
-            container,
-            &next,
-            volumes && address && devices && holder && observed.device_obstacle(&container.name).is_none(),
-            plan,
-        );
+        let is_placed = is_turn && observed.device_obstacle(&container.name).is_none();
+        advance(observed, container, &next, is_placed, plan);
+        is_turn &= !holds_later_ones(observed, container, &next);
     }
     for container in &desired.pod.spec.ephemeral_containers {
         let next = next(desired, observed, container, Role::Ephemeral, now);
@@ -53,6 +50,21 @@ pub(super) fn plan(desired: &Desired, observed: &Observed, now: Time, plan: &mut
         advance(observed, container, &next, placed, plan);
     }
     remove_old_runs(observed, plan);
+}
+
+/// The kubelet starts a container only after the postStart hooks of those before it, unless their start fails. Meshes rely on it.
+fn holds_later_ones(observed: &Observed, container: &Container, next: &Next<'_>) -> bool {
+    let has_hook = container
+        .lifecycle
+        .as_ref()
+        .is_some_and(|lifecycle| lifecycle.post_start.is_some());
+    match next {
+        Next::Running(run) => hook_is_pending(observed, container, run),
+        Next::Start { .. } | Next::Resume(_) | Next::Discard(_) => {
+            has_hook && !observed.has_failed_to_start(&container.name)
+        }
+        Next::Wait { .. } | Next::Over { .. } => false,
+    }
 }
 
 /// Kills the containers of a round that has ended. True until the next may begin, after the backoff of the one that has ended it.
