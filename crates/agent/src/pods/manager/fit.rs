@@ -16,20 +16,11 @@ pub(super) struct NodeFit<'a> {
 }
 
 impl NodeFit<'_> {
-    /// Why a new pod is rejected. skep's scheduler knows more about the pods that come and go, so a pod of its own has only to fit
-    /// the empty node: a client may have bound it, or the node may have lost a resource since.
+    /// Why a new pod is rejected. skep's scheduler knows more about the pods that come and go, so a pod of its own has only to select
+    /// and fit the empty node: a client may have bound it, or the node may have lost a resource since.
     pub(super) fn rejection(&self, pod: &Pod) -> Option<Obstacle> {
         let (reason, why) = if let Some(why) = forbidden_sysctl(pod, self.unsafe_sysctls) {
             ("SysctlForbidden".to_owned(), why)
-        } else if Condition::is_true(&pod.status.conditions, "PodScheduled")
-            && pod.spec.other_scheduler().is_none()
-        {
-            // Other amounts may be zero for a while after the start of an agent or a driver.
-            let is_checked = |name: &str| {
-                matches!(name, "cpu" | "memory")
-                    || name.contains('/') && !self.node.status.allocatable.contains_key(name)
-            };
-            self.shortage(pod, &[], is_checked)?
         } else if pod.spec.os.as_ref().is_some_and(|os| os.name != OsName::Linux) {
             (
                 "PodOSNotSupported".to_owned(),
@@ -40,6 +31,15 @@ impl NodeFit<'_> {
                 "NodeAffinity".to_owned(),
                 "its nodeSelector or node affinity does not select this node".to_owned(),
             )
+        } else if Condition::is_true(&pod.status.conditions, "PodScheduled")
+            && pod.spec.other_scheduler().is_none()
+        {
+            // Other amounts may be zero for a while after the start of an agent or a driver.
+            let is_checked = |name: &str| {
+                matches!(name, "cpu" | "memory")
+                    || name.contains('/') && !self.node.status.allocatable.contains_key(name)
+            };
+            self.shortage(pod, &[], is_checked)?
         } else if let Some(why) = self.taken_port(pod) {
             ("NodePorts".to_owned(), why)
         } else {
@@ -209,6 +209,7 @@ mod tests {
             listens("", "UDP"),
             listens("192.0.2.1", "TCP"),
             pod(&json!({}), json!({ "nodeSelector": { "disk": "ssd" } })),
+            scheduled(pod(&json!({}), json!({ "nodeSelector": { "disk": "ssd" } }))),
             setting("vm.max_map_count"),
             setting("kernel.msgmnb"),
             setting("net/core/somaxconn"),
@@ -226,6 +227,7 @@ mod tests {
             NodePorts: Pod was rejected: port 80 of the node belongs to the pod first
             fits
             fits
+            NodeAffinity: Pod was rejected: its nodeSelector or node affinity does not select this node
             NodeAffinity: Pod was rejected: its nodeSelector or node affinity does not select this node
             SysctlForbidden: Pod was rejected: the sysctl vm.max_map_count would be set for the whole node
             SysctlForbidden: Pod was rejected: the sysctl kernel.msgmnb is not among the node's --allowed-unsafe-sysctls
