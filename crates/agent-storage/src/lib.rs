@@ -19,6 +19,7 @@ mod error;
 mod fs_group;
 mod held;
 mod in_place;
+mod kubelet_view;
 mod loop_file;
 mod manage;
 mod mounts;
@@ -59,6 +60,7 @@ pub use self::{
     disks::watch_disks,
     error::StorageError,
     held::{Held, complete, hold, record_use},
+    kubelet_view::show_to_kubelet_readers,
     mounts::clear as clear_mounts,
     pause::resume_paused,
     reconciler::reconcile,

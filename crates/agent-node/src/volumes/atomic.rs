@@ -113,7 +113,8 @@ fn link_names(root: &Path, files: &Files) -> Result<bool, VolumeError> {
     for name in names(files) {
         let link = root.join(&name);
         let target = Path::new(DATA).join(&name);
-        if fs::read_link(&link).is_ok_and(|found| found == target) {
+        let is_mount_point = fs::symlink_metadata(&link).is_ok_and(|found| !found.is_symlink());
+        if is_mount_point || fs::read_link(&link).is_ok_and(|found| found == target) {
             continue;
         }
         remove(&link)?;
@@ -123,7 +124,8 @@ fn link_names(root: &Path, files: &Files) -> Result<bool, VolumeError> {
     Ok(changed)
 }
 
-/// Removes outdated names, and directories that `..data` does not point to.
+/// Removes outdated names, and directories that `..data` does not point to. Anything else is a mount point, whose removal
+/// would take the mount from a container.
 fn remove_leftovers(root: &Path, files: &Files) -> Result<(), VolumeError> {
     let mut keep = names(files);
     keep.insert(DATA.into());
@@ -131,7 +133,9 @@ fn remove_leftovers(root: &Path, files: &Files) -> Result<(), VolumeError> {
     let failed = |error: io::Error| VolumeError::io("list", root, &error);
     for entry in fs::read_dir(root).map_err(failed)? {
         let entry = entry.map_err(failed)?;
-        if !keep.contains(&entry.file_name()) {
+        let name = entry.file_name();
+        let is_own = name.as_encoded_bytes().starts_with(b"..") || entry.path().is_symlink();
+        if is_own && !keep.contains(&name) {
             remove(&entry.path())?;
         }
     }

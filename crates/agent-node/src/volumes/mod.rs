@@ -7,8 +7,10 @@ mod empty_dir;
 mod env_file;
 mod error;
 pub mod host_path;
+mod kubelet_view;
 pub mod log_links;
 mod mount_points;
+mod nested;
 pub mod ownership;
 mod payload;
 mod pod_paths;
@@ -35,6 +37,7 @@ use skep_sys::file::{Durability, rename};
 
 use crate::spec::{Facts, Sources, absolute};
 pub use error::VolumeError;
+pub use kubelet_view::Shown;
 use ownership::Owner;
 use pod_paths::PodPaths;
 use walk::Usage;
@@ -127,6 +130,12 @@ impl Volumes {
                 propagation: "rprivate",
             });
         }
+        let generated = pod.spec.volumes.iter().filter(|volume| volume.is_generated());
+        let mut generated = generated
+            .map(|volume| self.pod_paths.volume(pod, volume))
+            .collect::<Result<Vec<_>, _>>()?;
+        generated.push(self.pod_paths.service_account(pod)?);
+        nested::make_mount_points(&mounts, &Vec::from_iter(generated.iter().map(PathBuf::as_path)))?;
         Ok(mounts)
     }
 
@@ -199,7 +208,9 @@ impl Volumes {
     /// Deletes all volumes of a pod, but not the content of host paths and persistent volumes. Idempotent.
     pub fn tear_down(&self, pod_uid: &str) -> Result<(), VolumeError> {
         log_links::unlink_all(&self.pod_paths.logs(pod_uid)?)?;
-        tear_down::tear_down(&self.pod_paths.pod(pod_uid)?)
+        let pod = self.pod_paths.pod(pod_uid)?;
+        let _hidden = kubelet_view::hide(&pod, None)?;
+        tear_down::tear_down(&pod)
     }
 
     /// Records durably that a shutdown of the node stops this run of a container.
@@ -221,6 +232,7 @@ impl Volumes {
         if !pod.exists() {
             return Ok(());
         }
+        let _hidden = kubelet_view::hide(&pod, Some(name))?;
         let is_wanted = |point: &PathBuf| {
             let mut directories = point.ancestors();
             directories.any(|directory| {
@@ -271,6 +283,12 @@ impl Volumes {
         self.pod_paths.prepare()?;
         let path = self.pod_paths.volume(pod, volume)?;
         make_dir(&path).map(|()| path)
+    }
+
+    /// Creates the pod's directory.
+    pub fn make_pod(&self, pod_uid: &str) -> Result<(), VolumeError> {
+        self.pod_paths.prepare()?;
+        make_dir(&self.pod_paths.pod(pod_uid)?)
     }
 
     /// The directory for the pod's `hosts`, `hostname` and `resolv.conf`; it may not exist.

@@ -71,7 +71,7 @@ pub(super) fn unmount_points(points: &[PathBuf]) -> Result<(), VolumeError> {
 }
 
 /// Unmounts lazily, even if the mount is in use.
-fn unmount(path: &Path) -> Result<(), VolumeError> {
+pub(super) fn unmount(path: &Path) -> Result<(), VolumeError> {
     match umount2(path, MntFlags::MNT_DETACH | MntFlags::UMOUNT_NOFOLLOW) {
         // Not mounted any more, or gone.
         Ok(()) | Err(nix::errno::Errno::EINVAL | nix::errno::Errno::ENOENT) => Ok(()),

@@ -43,7 +43,9 @@ pub(super) async fn kill_users(storage: &Storage, id: &str) -> Result<()> {
 
 /// Unmounts the device from the directories of pods. Blocks while the device is frozen.
 pub(super) fn unmount(data_dir: &Path, slot: Slot) -> Result<()> {
-    Ok(tmpfs::unmount_device(data_dir, &format!("{MAJOR}:{slot}"))?)
+    let device = format!("{MAJOR}:{slot}");
+    skep_agent_node::volumes::Volumes::new(data_dir).hide_device(&device)?;
+    Ok(tmpfs::unmount_device(data_dir, &device)?)
 }
 
 /// With either cgroup driver, a container's id is part of its cgroup's path.

@@ -64,10 +64,7 @@ pub(super) async fn container(
         .map_err(|error| error.to_string())?;
     let grant = grant(job, name, &edits);
     let mut vars = with_devices(env.vars, &grant.env);
-    // NVIDIA's plug-in and exporter see all GPUs without being privileged.
-    if job.executor.devices.has_gpus() && !storage::csi::may_be_driver(&job.executor.storage, pod) {
-        confine_gpus(&mut vars, container, &grant);
-    }
+    confine_gpus_of(job, container, &grant, &mut vars);
     let expanded = spec::expand_sub_paths(container, &vars).map_err(|error| error.to_string())?;
     let mounts = mounts(job, expanded, attempt).await?;
     let seccomp = seccomp_profile(job, container).await?;
@@ -228,15 +225,34 @@ fn with_devices(vars: Vec<(String, String)>, devices: &[(String, String)]) -> Ve
     all
 }
 
+/// NVIDIA's plug-in and exporter see all GPUs without being privileged.
+fn confine_gpus_of(
+    job: &Job,
+    container: &skep_api::Container,
+    grant: &Grant,
+    vars: &mut Vec<(String, String)>,
+) {
+    if job.executor.devices.has_gpus()
+        && !storage::csi::may_be_driver(&job.executor.storage, &job.desired.pod)
+        && let Some(message) = confine_gpus(vars, container, grant)
+    {
+        job.emit_event(&container.name, true, "GpusNotRequested", message);
+    }
+}
+
 /// As the engine's default runtime, `nvidia` gives a container the GPUs in this variable, which CUDA images set to `all`.
-/// A privileged container has all devices anyway.
-fn confine_gpus(vars: &mut Vec<(String, String)>, container: &skep_api::Container, grant: &Grant) {
+/// A privileged container has all devices anyway. Returns a warning for a container that states the variable, and gets no GPU.
+fn confine_gpus(
+    vars: &mut Vec<(String, String)>,
+    container: &skep_api::Container,
+    grant: &Grant,
+) -> Option<String> {
     if container
         .security_context
         .as_ref()
         .is_some_and(|context| context.privileged == Some(true))
     {
-        return;
+        return None;
     }
     let granted = if let Some((_, of_plugin)) = grant.env.iter().find(|(name, _)| name == VISIBLE_GPUS) {
         of_plugin.clone()
@@ -245,8 +261,17 @@ fn confine_gpus(vars: &mut Vec<(String, String)>, container: &skep_api::Containe
     } else {
         grant.gpus.join(",")
     };
-    vars.retain(|(name, _)| name != VISIBLE_GPUS);
+    let stated = vars.extract_if(.., |(name, _)| name == VISIBLE_GPUS).last();
+    let is_denied =
+        granted == "void" && stated.is_some_and(|(_, value)| !["", "none", "void"].contains(&value.as_str()));
     vars.push((VISIBLE_GPUS.to_owned(), granted));
+    is_denied.then(|| {
+        format!(
+            "{VISIBLE_GPUS} is replaced by void, so container {} has no GPU: request one with `resources.limits: {{{GPU}: 1}}`, \
+             or in a Compose file with `gpus: all`",
+            container.name
+        )
+    })
 }
 
 async fn mounts(job: &Job, container: skep_api::Container, attempt: u32) -> Result<Vec<Mount>, String> {

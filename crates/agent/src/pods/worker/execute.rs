@@ -108,7 +108,11 @@ impl Job {
                 self.executor.plugins.open_sockets_for(&self.desired.pod).await;
                 image_volumes::set_up(self).await?;
             }
-            result.await.map_err(StorageError::from)
+            result.await.map_err(StorageError::from)?;
+            if refresh {
+                return Ok(());
+            }
+            storage::show_to_kubelet_readers(&self.executor.storage, &self.desired.pod).await
         };
         match result.await {
             Ok(()) => Ok(vec![Observation::Volumes(VolumeState::Ready {
