@@ -90,7 +90,8 @@ impl Capture {
             "delivery",
             ChainType::Nat,
             HookPoint::Postrouting,
-            vec![Rule(steps)],
+            // Istio's proxy connects from the same address, without a mark.
+            vec![Rule(vec![Step::Marked(0), ACCEPT]), Rule(steps)],
         )
     }
 

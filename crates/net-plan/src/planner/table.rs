@@ -26,6 +26,7 @@ pub(super) struct Table {
     pods: Part,
     underlay: Part,
     policies: BTreeMap<String, Part>,
+    api: Option<policies::Api>,
     shared: InUse,
 }
 
@@ -39,6 +40,7 @@ impl Table {
             pods: Part::default(),
             underlay: Part::default(),
             policies: BTreeMap::new(),
+            api: None,
             shared: InUse::default(),
         }
     }
@@ -56,8 +58,14 @@ impl Table {
         }
         self.shared.settle(&shared, batch);
         self.plan_pods(planner, batch);
-        for namespace in planner.namespaces.union(&planner.pod_namespaces) {
-            self.plan_policies(planner, namespace, batch);
+        // Rules for the API depend on the addresses of the nodes.
+        let api = policies::Api::of(planner, stack);
+        let mut outdated = planner.namespaces.clone();
+        if std::mem::replace(&mut self.api, api) != api || planner.has_new_nodes {
+            outdated.extend(self.policies.keys().cloned());
+        }
+        for namespace in outdated.union(&planner.pod_namespaces) {
+            self.plan_policies(planner, namespace, outdated.contains(namespace), batch);
         }
         if planner.has_new_nodes {
             self.groups.find_nodes(facts);
@@ -86,12 +94,12 @@ impl Table {
         self.pods.patch(&old, new);
     }
 
-    fn plan_policies(&mut self, planner: &Planner, namespace: &str, batch: &mut Batch) {
+    fn plan_policies(&mut self, planner: &Planner, namespace: &str, is_outdated: bool, batch: &mut Batch) {
         let facts = &planner.facts;
         let is_inside = |pod: &&LocalPod| pod.key.namespace == namespace;
         let mut planned = self.policies.remove(namespace).unwrap_or_default();
         let groups = if let Some(changed) = &planner.changed_pods
-            && !planner.namespaces.contains(namespace)
+            && !is_outdated
         {
             let unchanged = planner.pods.iter().filter(|(uid, _)| !changed.contains_key(*uid));
             let unchanged = Vec::from_iter(unchanged.map(|(_, pod)| pod).filter(is_inside));
@@ -104,14 +112,14 @@ impl Table {
                     .filter_map(|uid| planner.pods.get(uid))
                     .filter(is_inside),
             );
-            let (old, _) = policies::part(facts, self.stack, namespace, &before);
-            let (new, groups) = policies::part(facts, self.stack, namespace, &after);
+            let (old, _) = policies::part(facts, (self.stack, self.api), namespace, &before);
+            let (new, groups) = policies::part(facts, (self.stack, self.api), namespace, &after);
             batch.change(&old, &new);
             planned.patch(&old, new);
             groups
         } else {
             let pods = Vec::from_iter(planner.pods.values().filter(is_inside));
-            let (new, groups) = policies::part(facts, self.stack, namespace, &pods);
+            let (new, groups) = policies::part(facts, (self.stack, self.api), namespace, &pods);
             batch.replace(&mut planned, new);
             groups
         };

@@ -2,9 +2,9 @@
 
 use std::fmt;
 
-use skep_api::{Kind, ObjectKey, PolicyType};
+use skep_api::{Kind, ObjectKey, PolicyType, Service};
 
-use super::{Action, Allow, ClusterPolicy, ClusterRule, Party, Policy, Tier, Tiers, restricting};
+use super::{Action, Allow, ClusterPolicy, ClusterRule, Party, Policy, Tier, Tiers, api, restricting};
 use crate::facts::{Facts, Pod};
 
 /// Kind and key of a policy.
@@ -98,7 +98,14 @@ pub(crate) fn judge(
         },
         PolicyType::Egress => peer,
     };
-    let admits = |allow: &Allow| allow.admits(facts, peer, server, port);
+    let is_api = direction == PolicyType::Egress
+        && peer.pod.is_none()
+        && port == (6, Service::API_TARGET_PORT)
+        && peer.address.is_some_and(|address| api::is_agent(facts, address));
+    let admits = |allow: &Allow| {
+        allow.admits(facts, peer, server, port)
+            || is_api && allow.names_api(facts, api::published_address(facts))
+    };
     Tiers::of(facts, &key.namespace, &pod.labels, direction).decide(
         |rule| admits(&rule.connections),
         || {

@@ -2,6 +2,7 @@
 //! node and the answers of [`can_reach`](crate::reach::can_reach) are based on this.
 
 mod allow;
+pub(crate) mod api;
 mod cluster;
 mod compile;
 mod decision;

@@ -178,3 +178,24 @@ fn the_address_of_a_pod_that_has_ended_is_allowed_no_more() {
     node.set(&client);
     assert_eq!(node.outcomes("10.64.2.5", WEB, TCP, 8080), "dropped");
 }
+
+#[test]
+fn a_rule_for_the_endpoints_of_the_api_lets_a_pod_reach_its_agent() {
+    let port = skep_api::Service::API_TARGET_PORT;
+    for (block, stated, reaches) in [
+        ("10.96.0.1/32", 443, true),
+        ("192.168.0.0/24", 6443, true),
+        ("10.0.0.0/12", 443, false),
+        ("10.96.0.0/12", 443, false),
+        ("192.168.0.0/24", 22, false),
+    ] {
+        let rule = json!({"to": [{"ipBlock": {"cidr": block}}], "ports": [{"port": stated}]});
+        let mut node = shop(&[policy("api", json!({"podSelector": {}, "egress": [rule]}))]);
+        assert_eq!(
+            node.outcomes(WEB, "10.64.1.0", TCP, port) != "dropped",
+            reaches,
+            "{block}"
+        );
+        assert_eq!(node.outcomes(WEB, "10.64.1.0", TCP, 22), "dropped");
+    }
+}

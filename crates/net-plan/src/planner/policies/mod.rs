@@ -34,11 +34,13 @@ const NAME_MAX: usize = 180;
 /// The rules of a namespace's policies, and the sets of addresses that they refer to.
 pub(super) fn part(
     facts: &Facts,
-    stack: Stack,
+    (stack, api): (Stack, Option<Api>),
     namespace: &str,
     pods: &[&LocalPod],
 ) -> (Part, BTreeMap<Name, Members>) {
     let mut policies = Policies {
+        facts,
+        api,
         stack,
         namespace,
         part: Part::default(),
@@ -84,7 +86,29 @@ pub(super) fn representatives<'a>(
     indexes.into_iter().map(|index| pods[index]).collect()
 }
 
+/// The address of the API's Service, and the agent that it leads to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Api {
+    published: IpAddr,
+    agent: (IpAddr, u16),
+}
+
+impl Api {
+    pub(super) fn of(planner: &super::Planner, stack: Stack) -> Option<Self> {
+        let node = planner
+            .facts
+            .get::<skep_api::Node>(&skep_api::ObjectKey::cluster(&planner.node))?;
+        let published = planner.settings.services.nth(1)?;
+        Some(Self {
+            published: stack.of_pod(published.into())?,
+            agent: (stack.gateway_of(node)?, planner.api_port),
+        })
+    }
+}
+
 struct Policies<'a> {
+    facts: &'a Facts,
+    api: Option<Api>,
     stack: Stack,
     namespace: &'a str,
     part: Part,
@@ -142,7 +166,22 @@ impl Policies<'_> {
         let peer = peer_field(direction);
         let [index, from, port] = allow.at;
         let mut steps = Vec::new();
-        let mut rules = Vec::new();
+        let api = self.api.filter(|api| {
+            direction == PolicyType::Egress && allow.names_api(self.facts, Some(api.published))
+        });
+        let mut rules = Vec::from_iter(api.map(
+            |Api {
+                 agent: (address, port),
+                 ..
+             }| {
+                rule([
+                    Step::Test(Field::Protocol, Test::Is(Value::Protocol(6))),
+                    Step::Test(Field::Port, Test::Is(Value::Port(port))),
+                    Step::Test(Field::Destination, Test::Is(Value::Address(address))),
+                    verdict(then.clone()),
+                ])
+            },
+        ));
         match &allow.ports {
             Ports::Any => {}
             Ports::Of(protocol) | Ports::Range(protocol, ..) | Ports::Named(protocol, _) => {
@@ -179,7 +218,7 @@ impl Policies<'_> {
             Peer::Pods(selection) => steps.push(self.group(group, Members::Pods(selection.clone()), peer)),
             Peer::Addresses(block, except) => {
                 if !self.stack.has(block.address) {
-                    return Vec::new();
+                    return rules;
                 }
                 let is_everyone = block.prefix == 0 && except.is_empty();
                 if direction == PolicyType::Ingress && !is_everyone {
