@@ -74,7 +74,10 @@ enum By<'a> {
 /// Answers a path of discovery; `None` for other paths, and for groups and versions that are not served.
 pub(crate) async fn serve(backend: &dyn Backend, segments: &[&str], headers: &HeaderMap) -> Option<Response> {
     let state = &*backend.view();
-    let all = sorted(state);
+    let mut all = sorted(state);
+    if segments.len() < 3 && !media::discovers_removed_versions(headers) {
+        all.retain(|resource| resource.alias.is_none_or(|alias| alias.conversion.is_some()));
+    }
     let mut served = served(state, &all);
     let split = served.partition_point(|one| one.group.is_empty());
     let (core, named) = served.split_at_mut(split);

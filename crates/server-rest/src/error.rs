@@ -41,6 +41,9 @@ pub struct Details {
     /// One for each wrong field or obstacle.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub causes: Vec<Cause>,
+    /// Sent as headers.
+    #[serde(skip)]
+    pub warnings: Vec<String>,
 }
 
 /// A wrong field or an obstacle.
@@ -120,6 +123,15 @@ impl ApiError {
         self
     }
 
+    /// The denial of a webhook, which has only the reason that the webhook gives.
+    #[must_use]
+    pub fn denied(mut self, reason: &str, warnings: Vec<String>) -> Self {
+        let known = REASONS.iter().find(|(known, _)| *known == reason);
+        self.reason = known.map_or("", |(reason, _)| reason);
+        self.details.warnings = warnings;
+        self
+    }
+
     /// Translates an error of the gRPC API.
     pub fn from_detail(code: Code, detail: skep_proto::ErrorDetail) -> Self {
         let mut error = Self::new(http_status(code), detail.message);
@@ -187,9 +199,12 @@ impl ApiError {
         })
     }
 
-    /// The response, always in JSON: clients choose their decoder by the content type.
+    /// The response, in JSON.
     pub fn into_response(self) -> Response {
-        response::json(self.code, &self.to_value())
+        response::warn(
+            response::status(self.code, self.to_value()),
+            &self.details.warnings,
+        )
     }
 }
 

@@ -139,11 +139,44 @@ pub(crate) fn negotiate(
         })
 }
 
-/// True for the official Java client, which since version 20 refuses an object with a field that it does not know.
+/// True if protobuf comes first, for objects as they are.
+pub(crate) fn prefers_protobuf(headers: &HeaderMap) -> bool {
+    let first = ranges(headers, &ACCEPT)
+        .into_iter()
+        .find(|range| range.form() == Some(Form::Whole));
+    first.and_then(Range::encoding) == Some(Encoding::Protobuf)
+}
+
+/// True for the official Java client, which since version 20 refuses an object with a field that it does not know. Spring Cloud
+/// Kubernetes gives it a name of its own.
 pub(crate) fn refuses_extensions(headers: &HeaderMap) -> bool {
+    let agent = header(headers, USER_AGENT.as_str());
+    agent.starts_with("Kubernetes Java Client/")
+        || agent.starts_with("Spring-Cloud-Kubernetes-Application")
+        || agent.starts_with("OpenAPI-Generator/") && agent.ends_with("/java")
+}
+
+/// True for a client that may apply manifests with versions that Kubernetes has removed. Other programs that are built on
+/// client-go resolve a bare kind by discovery, and fail if it has two versions.
+pub(crate) fn discovers_removed_versions(headers: &HeaderMap) -> bool {
+    const APPLIERS: [&str; 6] = [
+        "kubectl",
+        "helm",
+        "kustomize-controller",
+        "argocd",
+        "fleet",
+        "terraform",
+    ];
+    let agent = header(headers, USER_AGENT.as_str()).to_ascii_lowercase();
+    let only_lists = header(headers, "kubectl-command").starts_with("kubectl api-");
+    !only_lists && (!agent.contains(") kubernetes/") || APPLIERS.iter().any(|name| agent.starts_with(name)))
+}
+
+fn header<'a>(headers: &'a HeaderMap, name: &str) -> &'a str {
     headers
-        .get(USER_AGENT)
-        .is_some_and(|agent| agent.as_bytes().starts_with(b"Kubernetes Java Client/"))
+        .get(name)
+        .and_then(|value| value.to_str().ok())
+        .unwrap_or_default()
 }
 
 pub(crate) fn accepts_gzip(headers: &HeaderMap) -> bool {

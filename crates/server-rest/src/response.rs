@@ -29,6 +29,17 @@ pub(crate) fn json(code: StatusCode, document: &Value) -> Response {
     bytes(code, mime::JSON, format!("{document}\n"))
 }
 
+/// The document of a response that is a `Status`.
+#[derive(Clone)]
+pub(crate) struct Status(pub Value);
+
+/// A `Status` in JSON, which the router may encode anew.
+pub(crate) fn status(code: StatusCode, document: Value) -> Response {
+    let mut response = json(code, &document);
+    response.extensions_mut().insert(Status(document));
+    response
+}
+
 pub(crate) fn bytes(code: StatusCode, media_type: &'static str, body: impl Into<Bytes>) -> Response {
     let mut response = typed(media_type, Body::new(Full::new(body.into())));
     *response.status_mut() = code;

@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use http::{Method, Request, StatusCode, request::Parts};
+use bytes::Bytes;
+use http::{HeaderValue, Method, Request, StatusCode, header::CONTENT_TYPE, request::Parts};
+use http_body_util::Full;
 use serde_json::json;
 use skep_access::{Attributes, token::ISSUER};
 use tonic::body::Body;
@@ -12,7 +14,7 @@ use crate::{
     call::Call,
     discovery, extension, health, media, openapi,
     path::{self, ResourcePath},
-    proxy,
+    protobuf, proxy,
     query::Query,
     resource::{Action, Source},
     response, verbs,
@@ -31,6 +33,21 @@ pub struct Operation {
 
 /// Answers a request of the Kubernetes API.
 pub async fn serve(backend: Arc<dyn Backend>, request: Request<Body>) -> (Operation, Response) {
+    let prefers_protobuf = media::prefers_protobuf(request.headers());
+    let (operation, mut answer) = route(backend, request).await;
+    if let Some(response::Status(status)) = answer.extensions_mut().remove()
+        && prefers_protobuf
+        && let Ok(encoded) = protobuf::encode("v1", "Status", &status)
+    {
+        *answer.body_mut() = Body::new(Full::new(Bytes::from(encoded)));
+        answer
+            .headers_mut()
+            .insert(CONTENT_TYPE, HeaderValue::from_static(protobuf::MEDIA_TYPE));
+    }
+    (operation, answer)
+}
+
+async fn route(backend: Arc<dyn Backend>, request: Request<Body>) -> (Operation, Response) {
     let (head, body) = request.into_parts();
     let unnamed = |verb| Operation { verb, resource: "" };
     if let Some(service) = extension::serving(&backend.view(), head.uri.path()) {

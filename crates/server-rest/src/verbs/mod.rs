@@ -33,5 +33,5 @@ fn success(code: StatusCode, details: &Value) -> Response {
     if code != StatusCode::OK {
         status["code"] = code.as_u16().into();
     }
-    response::json(code, &status)
+    response::status(code, status)
 }
