@@ -15,7 +15,7 @@ from nextest import ONE_BUILD, OPERATOR, Workspace
 
 TEST_PROGRAMS_MAX = 99
 # Code and constants of the unoptimized program, which compile time and the size of a release follow.
-PROGRAM_MIB_MAX = 209
+PROGRAM_MIB_MAX = 211
 DECODING_CRATES = {"skep_api", "skep_state"}
 # Other crates may decode these API types as fields of their own messages: none holds more than a few plain fields.
 SMALL_TYPES = {

@@ -45,6 +45,14 @@ impl Caller {
         }
     }
 
+    /// A controller of this server, by its name.
+    pub fn controller(name: &str) -> Self {
+        Self {
+            is_controller: true,
+            ..Self::new(controllers::user_of(name))
+        }
+    }
+
     /// The user that has presented the credential.
     pub fn authenticated(&self) -> &User {
         self.impersonator.as_ref().unwrap_or(&self.user)

@@ -33,7 +33,7 @@ pub(crate) fn check_source(state: &State, user: &User, source: &SecretSource) ->
 
 /// Checks an object of External Secrets Operator's kinds, while skep acts on these.
 pub(crate) fn check_custom(state: &State, user: &User, object: &CustomObject) -> Result<(), String> {
-    let needs = match OperatorKind::served(state.catalog(), object.kind) {
+    let needs = match state.served_operator_kind(object.kind) {
         Some(OperatorKind::SecretStore | OperatorKind::ClusterSecretStore) => {
             let provider = object.field("spec.provider").unwrap_or(&Value::Null);
             let of = |name: &str| {

@@ -1,9 +1,10 @@
 //! The order of admission.
 
 use crate::{
+    load_balancer::cloud,
     plugins::{
-        attachments, claim, cluster_network_policy, default_tolerations, dns_config, foreign_controllers,
-        host_devices, image_volumes, ingress, limit_ranger, memory_pressure, missing_owners,
+        add_ons, attachments, claim, cluster_network_policy, counterparts, default_tolerations, dns_config,
+        host_devices, image_volumes, ingress, limit_ranger, memory_pressure, missing_owners, mutual_tls,
         own_certificates, pod_defaults, pod_security, priority, rollout_format, run_once, runtime_class,
         selector, service_account, stack_images, storage_protection, template_warnings, tier, token,
     },
@@ -44,15 +45,19 @@ pub static STEPS: &[Step] = &[
     Step::Pod("NetworkAttachments/hold", attachments::hold_back),
     Step::Pod("LimitRanger", limit_ranger::admit),
     Step::Pod("HostDevices", host_devices::admit),
+    Step::Pod("MutualTls/pod", mutual_tls::admit_pod),
     Step::Pod("PodSecurity", pod_security::enforce),
     Step::Pod("DefaultTolerationSeconds", default_tolerations::add),
     Step::Create("PodWarnings", pod_defaults::warn),
     Step::Create("DefaultStorageClass", claim::default_class),
     Step::Create("StorageObjectInUseProtection", storage_protection::protect),
     Step::Create("DefaultIngressClass", ingress::default_class),
+    Step::Create("Counterparts/class", counterparts::await_program),
+    Step::Create("OwnBalancer", cloud::own_class),
     Step::Check("RolloutFormat", rollout_format::check),
     Step::Check("ClusterNetworkPolicy", cluster_network_policy::check),
-    Step::Check("ForeignControllers", foreign_controllers::check),
+    Step::Check("Counterparts", counterparts::check),
+    Step::Check("AddOns", add_ons::check),
     Step::Check("PersistentVolumeClaimResize", claim::check),
     Step::Check("TemplateWarnings", template_warnings::check),
     Step::Check("MissingOwners", missing_owners::check),
@@ -111,15 +116,19 @@ mod tests {
             NetworkAttachments/hold
             LimitRanger
             HostDevices
+            MutualTls/pod
             PodSecurity
             DefaultTolerationSeconds
             PodWarnings
             DefaultStorageClass
             StorageObjectInUseProtection
             DefaultIngressClass
+            Counterparts/class
+            OwnBalancer
             RolloutFormat
             ClusterNetworkPolicy
-            ForeignControllers
+            Counterparts
+            AddOns
             PersistentVolumeClaimResize
             TemplateWarnings
             MissingOwners

@@ -163,7 +163,7 @@ fn system_info(config: &AgentConfig, mac: Option<String>) -> NodeSystemInfo {
         kernel_version: kernel.unwrap_or_default(),
         os_image: os_image(&fs::read_to_string("/etc/os-release").unwrap_or_default()),
         container_runtime_version: String::new(),
-        kubelet_version: format!("v{}", env!("CARGO_PKG_VERSION")),
+        kubelet_version: skep_api::kubernetes::kubelet_version(env!("CARGO_PKG_VERSION")),
         operating_system: "linux".to_owned(),
         architecture: architecture(std::env::consts::ARCH).to_owned(),
         provider_id: config.provider_id.clone(),

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use crate::{HostPathType, PodSpec};
 
 /// Paths that every machine has, and that hold no data of a service.
-const OF_SYSTEM: [&str; 12] = [
+const OF_SYSTEM: [&str; 13] = [
     "/dev",
     "/proc",
     "/sys",
@@ -17,6 +17,7 @@ const OF_SYSTEM: [&str; 12] = [
     "/run/udev",
     "/var/run/dbus",
     "/var/lib/docker",
+    "/var/lib/kubelet",
     "/tmp/.X11-unix",
 ];
 /// The same, for a service that only reads them.

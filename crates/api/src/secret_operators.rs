@@ -1,12 +1,9 @@
-//! The kinds of External Secrets Operator and Sealed Secrets. skep acts on each until the project's own definition is installed.
+//! The kinds of External Secrets Operator and Sealed Secrets. skep acts on them until the project's program runs.
 
 use std::sync::LazyLock;
 
 pub use crate::marks::AWS_ENDPOINT;
-use crate::{
-    AwsSource, CustomObject, Kind,
-    custom::{Catalog, Definition},
-};
+use crate::{AwsSource, Counterpart, CustomObject, Kind};
 
 /// `apiVersion` and `kind`, in the order of the variants.
 const NAMES: [(OperatorKind, &str, &str); 5] = [
@@ -45,13 +42,20 @@ pub enum OperatorKind {
 }
 
 impl OperatorKind {
-    /// `None` for other kinds, and for one that is left to its own operator.
-    pub fn served(catalog: &Catalog, kind: Kind) -> Option<Self> {
-        let (found, ..) = NAMES.into_iter().find(|(one, ..)| one.kind() == kind)?;
-        catalog
-            .definition(kind)
-            .is_some_and(Definition::is_bundled)
-            .then_some(found)
+    /// `None` for other kinds.
+    pub fn of(kind: Kind) -> Option<Self> {
+        NAMES
+            .into_iter()
+            .map(|(one, ..)| one)
+            .find(|one| one.kind() == kind)
+    }
+
+    /// The program that acts on the kind.
+    pub fn program(self) -> Counterpart {
+        match self {
+            Self::SealedSecret => Counterpart::SealedSecrets,
+            _ => Counterpart::ExternalSecrets,
+        }
     }
 
     /// The kind under which the state has the objects.

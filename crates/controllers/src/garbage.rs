@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use skep_admission::owners::{Presence, may_own};
-use skep_api::{Object, ObjectKey, ObjectMeta, OwnerReference};
+use skep_api::{Object, ObjectKey, ObjectMeta, OwnerReference, marks::LACKS_OWNERS};
 use skep_state::{
     Change, DeleteOptions, FOREGROUND_FINALIZER, ORPHAN_FINALIZER, Precondition, Propagation, State,
     StateEvent,
@@ -32,7 +32,9 @@ impl Controller for GarbageCollector {
             (Some(gone), None) => uids.push(&gone.meta().uid),
             (before, Some(after)) => {
                 let owners = &after.meta().owner_references;
-                let retied = before.is_none_or(|before| before.meta().owner_references != *owners);
+                let retied = before.is_none_or(|before| {
+                    before.meta().owner_references != *owners || awaits_owners(before.meta())
+                });
                 // If an owner is deleted later, its own event wakes the key.
                 if (retied && owners.iter().any(|owner| is_gone(state, after.meta(), owner)))
                     || is_held(after.meta())
@@ -97,6 +99,11 @@ impl Controller for GarbageCollector {
     }
 }
 
+/// A restore creates an operator's object after its dependents, so that the operator finds all of them.
+fn awaits_owners(meta: &ObjectMeta) -> bool {
+    meta.annotations.contains_key(LACKS_OWNERS)
+}
+
 /// True for an owner that is being deleted and waits for its dependents.
 fn is_held(meta: &ObjectMeta) -> bool {
     meta.is_deleting() && (has_finalizer(meta, FOREGROUND_FINALIZER) || has_finalizer(meta, ORPHAN_FINALIZER))
@@ -110,7 +117,7 @@ fn has_finalizer(meta: &ObjectMeta, name: &str) -> bool {
 /// object whose deletion was seen: it is gone even if its definition has followed it.
 fn without_owners(state: &State, object: &Object, deleted: Option<&str>) -> Option<Change> {
     let meta = object.meta();
-    if meta.owner_references.is_empty() || meta.is_deleting() {
+    if meta.owner_references.is_empty() || meta.is_deleting() || awaits_owners(meta) {
         return None;
     }
     let deleted = deleted.filter(|_| !meta.namespace.is_empty());

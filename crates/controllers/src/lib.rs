@@ -13,9 +13,11 @@ mod attachment;
 pub mod autoscaler;
 mod broken_routes;
 pub mod certificates;
+mod change_reviews;
 mod clock;
 mod controller;
 mod count;
+mod counterparts;
 mod creation;
 mod cron_job;
 mod daemon_set;
@@ -71,12 +73,14 @@ pub use skep_scheduler::Scoring;
 pub use access::missing_default_account;
 pub use allocation::{Allocation, ServiceRanges};
 pub use broken_routes::{BrokenRoute, broken_routes};
+pub use change_reviews::{ChangeReviews, ReviewedChange};
 pub use controller::{Context, Controller, Lease, Reconciled, Shared};
+pub use counterparts::{Absent, absent_programs};
 pub use defaults::{DEFAULTS_ANNOTATION, SYSTEM_NAMESPACE, defaults_version, missing_defaults};
 pub use event_note::EventNote;
 pub use forecast::{Forecast, Placed, Preempted, forecast};
 pub use job::retries_at;
-pub use manager::{Draft, Manager, Moment, Observer, Origin, Work, WriteOutcome};
+pub use manager::{Draft, Gate, Manager, Moment, Observer, Origin, Refused, Work, WriteOutcome};
 pub use node::{Evictions, LEASE_NAMESPACE, Outages, is_taken_for_lost, with_kubelet_term, with_renewal};
 pub use pod_reviews::{PodReviews, ReviewedPod};
 pub use pods::status_change;
@@ -109,6 +113,8 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(garbage::GarbageCollector),
         Box::new(namespace::NamespaceController),
         Box::new(definition::DefinitionController),
+        Box::new(counterparts::CounterpartController),
+        Box::new(counterparts::LeftFinalizers),
         Box::new(node::NodeController),
         Box::new(node::NodeLeaseController),
         Box::new(node_pool::NodePoolController),
@@ -121,6 +127,7 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(storage::VolumeController),
         Box::new(storage::ReplicaController),
         Box::new(storage::SnapshotController),
+        Box::new(storage::Snapshotter),
         Box::new(storage::CsiNodeController),
         Box::new(storage::AttachmentController),
         Box::new(storage::EphemeralController),
@@ -131,6 +138,7 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(endpoints::EndpointSliceController),
         Box::new(endpoints::EndpointsController),
         Box::new(endpoints::MirrorController),
+        Box::new(endpoints::StraySliceController),
         Box::new(load_balancer::LoadBalancerController),
         Box::new(load_balancer::AddressPoolController),
         Box::new(load_balancer::MetallbPoolController),

@@ -7,7 +7,7 @@ use skep_api::{
 use skep_net_plan::dns_config::DnsConfig;
 use skep_state::State;
 
-use crate::{attachment, gateway};
+use crate::{attachment, counterparts, gateway};
 
 /// One line for each object with a privilege that its namespace does not grant, or that is not served as it is written.
 pub fn status_warnings(state: &State) -> Vec<String> {
@@ -39,6 +39,7 @@ pub fn unserved(state: &State) -> Vec<(Kind, ObjectKey, String)> {
     found.extend(gateways.map(|(_, object, problem)| (object.kind, object.metadata.key(), problem)));
     found.extend(attachment::warnings(state).map(|(key, problem)| (Kind::Pod, key, problem)));
     found.extend(dns_warning(state).map(|problem| (Kind::ConfigMap, DnsConfig::key(), problem)));
+    found.extend(counterparts::unserved(state));
     found
 }
 
@@ -60,17 +61,15 @@ fn dns_warning(state: &State) -> Option<String> {
 
 /// The ExternalSecrets and SealedSecrets that cannot fill their Secrets.
 pub fn stale_secrets(state: &State) -> impl Iterator<Item = &Object> {
-    let served = [
+    [
         OperatorKind::ExternalSecret.kind(),
         OperatorKind::SealedSecret.kind(),
     ]
     .into_iter()
-    .filter(move |kind| OperatorKind::served(state.catalog(), *kind).is_some());
-    served
-        .chain([Kind::ExternalSecret, Kind::SealedSecret])
-        .flat_map(move |kind| state.objects(kind, None))
-        .filter(|object| fails_to_sync(object))
-        .map(|object| &**object)
+    .chain([Kind::ExternalSecret, Kind::SealedSecret])
+    .flat_map(move |kind| state.objects(kind, None))
+    .filter(|object| fails_to_sync(object))
+    .map(|object| &**object)
 }
 
 fn fails_to_sync(object: &Object) -> bool {

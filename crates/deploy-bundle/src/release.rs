@@ -9,7 +9,7 @@ use crate::ToolFile;
 const MARK: &str = "\0skep release ";
 
 /// The mark, the version and the newest cluster format. Other releases look for this layout.
-static STAMP: &str = concat!("\0skep release ", env!("CARGO_PKG_VERSION"), " format 22\0");
+static STAMP: &str = concat!("\0skep release ", env!("CARGO_PKG_VERSION"), " format 23\0");
 const STAMP_BYTES_MAX: usize = 128;
 
 /// The version of a skep program, and the newest cluster format that it supports.

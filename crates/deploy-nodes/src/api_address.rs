@@ -50,7 +50,7 @@ pub async fn set(ctx: &Context, wanted: Option<IpAddr>) -> anyhow::Result<ListMe
             json!({ "type": "LoadBalancer", "loadBalancerIP": address, "allocateLoadBalancerNodePorts": false })
         }
         None => {
-            json!({ "type": "ClusterIP", "loadBalancerIP": null, "allocateLoadBalancerNodePorts": null, "externalTrafficPolicy": null })
+            json!({ "type": "ClusterIP", "loadBalancerIP": null, "loadBalancerClass": null, "allocateLoadBalancerNodePorts": null, "externalTrafficPolicy": null })
         }
     };
     // The address is about to go, and this command may be using it.

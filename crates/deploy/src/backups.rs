@@ -224,6 +224,9 @@ pub async fn request(ctx: &Context, name: &str, takes_over: bool) -> anyhow::Res
 /// # Errors
 /// If it is not good.
 pub fn summary(ctx: &Context, attempt: &BackupAttempt, words: Vocabulary) -> anyhow::Result<String> {
+    for workload in &attempt.saved_apart {
+        ctx.warn(skep_volume_backup::inventory::apart_warning(workload));
+    }
     for line in &attempt.left_out {
         ctx.warn(format_args!("not saved: {line}"));
     }

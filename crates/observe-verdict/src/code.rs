@@ -86,6 +86,7 @@ impl Code {
             | Self::BackupMissing
             | Self::ClaimFailing
             | Self::NotServed
+            | Self::ProgramAbsent
             | Self::WorkloadDegraded
             | Self::WorkloadStarting
             | Self::ContainerCrashing
@@ -198,6 +199,9 @@ codes! {
     ApiServiceUnavailable: Warning,
         "An extension of the API does not answer.",
         "Repair it, or delete its APIService.";
+    ProgramAbsent: Warning,
+        "A program that has taken over from skep, such as cert-manager, has no ready pod. Nobody does its work meanwhile.",
+        "Repair it, or uninstall it: skep then takes over.";
     BackupDamaged: Critical,
         "A check has found a repository damaged.",
         "Repair it, or use a new one.";
@@ -229,7 +233,7 @@ codes! {
         "An ExternalSecret or a SealedSecret cannot fill its Secret.",
         "Its condition has the reason.";
     NotServed: Warning,
-        "A Service, Ingress, Gateway, second interface or the cluster's DNS configuration is not served as it is written.",
+        "A Service, Ingress, Gateway, second interface or the cluster's DNS configuration is not served as it is written. Also an object that nobody serves, and an add-on that cannot work here.",
         "The finding says why.";
     RouteBroken: Critical,
         "An Ingress or a route lacks its Service, port, pods or Gateway, or is not accepted.",

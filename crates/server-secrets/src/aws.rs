@@ -178,6 +178,10 @@ fn problem(response: &Response<Bytes>) -> String {
         "UnrecognizedClient" | "InvalidClientTokenId" | "ExpiredToken" => {
             "the access key is unknown or has expired"
         }
+        "Throttling" | "TooManyRequests" | "RequestLimitExceeded" => {
+            "it limits the rate of requests: raise the refresh intervals; the read is repeated"
+        }
+        _ if response.status().is_server_error() => "the fault is its own; the read is repeated",
         _ => "check the region and the endpoint",
     };
     format!("AWS answers {} {code}: {remedy}", response.status().as_u16())

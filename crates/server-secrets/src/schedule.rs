@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use skep_api::{CustomObject, ExternalSecret, Kind, Object, ObjectKey, Resource, Secret, SecretSource, Time};
-use skep_state::{State, StateEvent};
+use skep_state::{Handover, State, StateEvent};
 
 use crate::{
     KeyRing,
@@ -117,7 +117,9 @@ impl Schedule {
 
     fn on_operator_event(&mut self, state: &State, event: &StateEvent, now: Time) {
         match event.kind {
-            Kind::Custom(_) if !is_edit(event) => return,
+            Kind::Namespace if Handover::concerns(event) => self.wake_each(wakes::all(state), now),
+            // Another program may have written the status.
+            Kind::Custom(_) if !is_edit(event) && event.author.is_none() => return,
             Kind::Custom(_) if event.after.is_none() => self.set((event.kind, (*event.key).clone()), None),
             Kind::Custom(_) | Kind::Secret | Kind::ConfigMap | Kind::ServiceAccount | Kind::Namespace => {}
             _ => return,

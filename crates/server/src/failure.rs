@@ -22,8 +22,10 @@ pub(crate) enum Failure {
     Conflict(Kind, ObjectKey, String),
     /// A server-side apply would change fields that others manage.
     ApplyConflict(Kind, ObjectKey, String, Vec<FieldError>),
-    /// An admission webhook has denied the request or failed; `code` is an HTTP status.
+    /// A policy has denied the request, or a webhook has failed; `code` is an HTTP status.
     Webhook { code: u16, message: String },
+    /// An admission webhook has denied the request.
+    Denial(Box<Denial>),
     /// Fields of a document are invalid.
     Invalid {
         kind: Option<Kind>,
@@ -54,6 +56,16 @@ pub(crate) enum Failure {
     Internal(String),
 }
 
+/// The answer of a webhook that denies a request.
+#[derive(Clone, Debug)]
+pub(crate) struct Denial {
+    /// A [`Failure::Webhook`].
+    pub failure: Failure,
+    /// The webhook's own `StatusReason`, which may be empty.
+    pub reason: String,
+    pub warnings: Vec<String>,
+}
+
 impl Failure {
     fn detail(&self) -> ErrorDetail {
         ErrorDetail {
@@ -76,6 +88,7 @@ impl Failure {
             Self::TooLarge(_) | Self::TooManyRequests(..) => Code::ResourceExhausted,
             Self::Unavailable(_) => Code::Unavailable,
             Self::ApplyConflict(..) => Code::Aborted,
+            Self::Denial(denial) => denial.failure.code(),
             Self::Webhook { code: 403, .. } => Code::PermissionDenied,
             Self::Webhook { code: ..500, .. } => Code::InvalidArgument,
             Self::Webhook { .. } | Self::Internal(_) => Code::Internal,
@@ -96,6 +109,7 @@ impl Failure {
             Self::TooLarge(_) => "RequestEntityTooLarge",
             Self::Unavailable(_) => "Unavailable",
             Self::ApplyConflict(..) => "Conflict",
+            Self::Denial(denial) => denial.failure.reason(),
             Self::Webhook { code: 403, .. } => "Forbidden",
             Self::Webhook { code: 401, .. } => "Unauthorized",
             Self::Webhook { code: 413, .. } => "RequestEntityTooLarge",
@@ -120,8 +134,11 @@ impl Failure {
                 key.name,
                 key.namespace
             ),
+            Self::Denial(denial) => denial.failure.message(),
+            // Controllers recognize a conflict by these words.
             Self::Conflict(kind, key, why) => format!(
-                "{} \"{}\" has changed: {why}; read it again and retry",
+                "Operation cannot be fulfilled on {} \"{}\": the object has been modified; please apply your changes to the \
+                 latest version and try again ({why})",
                 kind.qualified(),
                 key.name
             ),
@@ -219,6 +236,9 @@ impl From<Failure> for ApiError {
                 code: code @ 400..600,
                 ..
             } => error.code = code.try_into().unwrap_or(error.code),
+            Failure::Denial(denial) => {
+                error = Self::from(denial.failure).denied(&denial.reason, denial.warnings)
+            }
             Failure::ListExpired { rest, .. } => error.next = Some(rest),
             _ => {}
         }

@@ -43,6 +43,10 @@ impl State {
         {
             return;
         }
+        self.resolve_objects_of(kind);
+    }
+
+    fn resolve_objects_of(&mut self, kind: Kind) {
         let outdated: Vec<_> = self.objects(kind, None).cloned().collect();
         for mut object in outdated {
             self.resolve_object(Arc::make_mut(&mut object));
@@ -57,6 +61,7 @@ impl State {
         {
             self.catalog.remove(kind);
             self.define_bundled();
+            self.resolve_objects_of(kind);
         }
     }
 

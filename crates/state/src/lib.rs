@@ -12,6 +12,7 @@ mod copies;
 mod custom;
 mod families;
 mod format;
+mod handover;
 mod history;
 mod hosts;
 mod indexes;
@@ -37,6 +38,7 @@ pub use change::{
 pub use claims::Claim;
 pub use copies::fold_copies;
 pub use format::{Format, TooNew};
+pub use handover::Handover;
 pub use history::{Compacted, HISTORY_EVENTS_MAX, HISTORY_WEIGHT_MAX, StateEvent};
 pub use msgpack::DecodeError;
 pub use requests::{ANSWERS_MAX, ANSWERS_WEIGHT_MAX, REQUESTS_MAX};

@@ -7,6 +7,8 @@ use skep_api::{
 use skep_net_gateway::{GatewayKind, check_class};
 use skep_state::State;
 
+use crate::plugins::counterparts::needs_cert_manager;
+
 /// The name of the ClusterIssuer that every cluster has.
 const OWN_ISSUER: &str = "skep";
 
@@ -31,6 +33,7 @@ pub enum AnyIssuer<'a> {
 pub fn own_issuer() -> ClusterIssuer {
     let ca = CaIssuer {
         secret_name: OWN_CA.to_owned(),
+        ..CaIssuer::default()
     };
     ClusterIssuer {
         metadata: ObjectMeta {
@@ -58,7 +61,7 @@ impl<'a> AnyIssuer<'a> {
     /// The issuer that a Certificate names.
     pub fn of(state: &'a State, certificate: &Certificate) -> Option<Self> {
         let (kind, key) = reference(certificate);
-        Self::get(state, kind, &key)
+        Self::get(state, kind, &key).filter(|_| !certificate.spec.issuer_ref.is_external())
     }
 
     /// Its metadata.
@@ -125,6 +128,11 @@ impl<'a> AnyIssuer<'a> {
 
     /// Why skep cannot do what it asks for.
     pub fn problem(self, state: &State) -> Option<String> {
+        // A solver that skep lacks stops only the certificates that it is for.
+        let mut fields = self.spec().unimplemented().into_iter();
+        if let Some(method) = fields.find(|one| one.is_blocking && self.spec().acme.is_none()) {
+            return Some(needs_cert_manager(&method.field));
+        }
         let acme = self.spec().acme.as_ref()?;
         foreign_class(state, acme).or_else(|| foreign_gateway(state, acme, &self.meta().namespace))
     }

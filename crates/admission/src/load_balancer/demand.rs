@@ -143,7 +143,7 @@ fn held(service: &Service, family: IpFamily) -> Option<IpAddr> {
     let held = listed
         .filter_map(|one| one.ip.parse().ok())
         .find(|address| family.has(*address));
-    held.filter(|_| service.exposure() == Some(Exposure::Pool))
+    held.filter(|_| service.exposure() == Some(Exposure::Pool) || metallb::has_allocated(service))
 }
 
 fn is_open_to(state: &State, pool: &AddressPool, service: &Service) -> bool {
@@ -195,10 +195,8 @@ fn outside_pools(state: &State, address: IpAddr, requested: Option<&str>) -> Unm
 
 /// True if skep serves the ports of a Service at the addresses of all nodes, once they are free.
 pub(crate) fn answers_at_nodes(state: &State, service: &Service) -> bool {
-    let spec = &service.spec;
-    spec.r#type == ServiceType::LoadBalancer
-        && spec.load_balancer_class.is_none()
-        && !metallb::is_installed(state)
+    service.may_have_own_balancer()
+        && (service.has_own_balancer() || !metallb::is_installed(state))
         && matches!(
             Demand::of(state, service, service.families()[0]),
             Ok(Demand::Nodes)

@@ -1,5 +1,6 @@
 //! The address that a Service of type LoadBalancer asks for and is due. The controllers assign it.
 
+pub mod cloud;
 pub mod demand;
 pub mod metallb;
 pub mod proxy_ports;

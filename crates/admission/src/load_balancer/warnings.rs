@@ -11,7 +11,8 @@ pub(crate) fn service_warnings(state: &State, service: &Service) -> Vec<String> 
     if service.spec.r#type == ServiceType::LoadBalancer {
         warnings.extend(request::Request::of(service, service.families()[0]).err());
     }
-    if !warnings.is_empty() && (service.spec.load_balancer_class.is_some() || metallb::is_installed(state)) {
+    let is_of_others = || service.spec.load_balancer_class.is_some() || metallb::is_installed(state);
+    if !warnings.is_empty() && !service.has_own_balancer() && is_of_others() {
         warnings.clear();
     }
     warnings.extend(waits_for_proxy(state, service));

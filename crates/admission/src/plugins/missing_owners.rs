@@ -1,6 +1,6 @@
 //! Metadata without effect: owner references to missing objects.
 
-use skep_api::{Object, ObjectMeta};
+use skep_api::{Object, ObjectMeta, marks::LACKS_OWNERS};
 use skep_state::State;
 
 use crate::{
@@ -15,6 +15,10 @@ pub(crate) fn check(review: &Review<'_>, object: &Object) -> Outcome {
 }
 
 fn warning(state: &State, meta: &ObjectMeta) -> Option<String> {
+    // A restore is about to create them.
+    if meta.annotations.contains_key(LACKS_OWNERS) {
+        return None;
+    }
     let mut owners = meta.owner_references.iter();
     if is_garbage(state, meta) {
         let owner = owners.next()?;

@@ -1,12 +1,13 @@
 //! The rules behind the steps, one file for each subject. Stated fields win over defaults, and every rule is idempotent.
 
+pub mod add_ons;
 mod apparmor;
 pub mod attachments;
 pub mod claim;
 pub(crate) mod cluster_network_policy;
+pub mod counterparts;
 pub(crate) mod default_tolerations;
 pub(crate) mod dns_config;
-pub(crate) mod foreign_controllers;
 pub(crate) mod host_devices;
 pub mod image_volumes;
 pub mod ingress;

@@ -1,16 +1,28 @@
 //! Keeps the pods of namespaces with mutual TLS off nodes that would run them in plaintext.
 
 use skep_api::{
-    Namespace, Node, Object, ObjectKey, Pod, PodPhase,
+    FieldError, Namespace, Node, Object, ObjectKey, Pod, PodPhase, Reason,
     mtls::{LABEL, Mode},
 };
 use skep_state::State;
+
+use crate::review::Review;
 
 /// Node annotation: present if the container engine connects the node's pods.
 pub const POD_NETWORK_ANNOTATION: &str = skep_api::well_known::POD_NETWORK;
 
 /// The first format whose servers and agents support mutual TLS.
 const SINCE: u32 = 6;
+
+/// The init containers with which other meshes divert a pod's connections, or check that they are diverted.
+const OTHER_MESHES: [(&str, &str); 6] = [
+    ("istio-init", "Istio"),
+    ("istio-validation", "Istio"),
+    ("linkerd-init", "Linkerd"),
+    ("linkerd-network-validator", "Linkerd"),
+    ("consul-connect-inject-init", "Consul"),
+    ("kuma-init", "Kuma"),
+];
 
 /// The annotation for the node of an agent, if it needs one. `has_network` is true if the agent connects pods itself.
 pub fn pod_network_annotation(agent_format: u32, has_network: bool) -> Option<(String, String)> {
@@ -41,9 +53,28 @@ pub fn check_namespace(state: &State, object: &Object) -> Result<(), String> {
         ))
     } else {
         let mut pods = state.list::<Pod>(Some(name)).filter(|pod| has_own_network(pod));
-        pods.find_map(|pod| node_problem(state, &pod.spec.node_name))
+        pods.find_map(|pod| other_mesh(pod).or_else(|| node_problem(state, &pod.spec.node_name)))
     };
     problem.map_or(Ok(()), Err)
+}
+
+/// Refuses a new pod that two meshes would divert.
+pub(crate) fn admit_pod(review: &mut Review<'_>, pod: &mut Pod) {
+    if let Some(why) = is_meshed(review.state, pod).then(|| other_mesh(pod)).flatten() {
+        review
+            .errors
+            .push(FieldError::new("spec.initContainers", Reason::Forbidden, why));
+    }
+}
+
+/// Why skep's mesh cannot have a pod with the sidecar of another.
+fn other_mesh(pod: &Pod) -> Option<String> {
+    let has = |name: &str| pod.spec.init_containers.iter().any(|one| one.name == name);
+    let (_, mesh) = OTHER_MESHES.into_iter().find(|(container, _)| has(container))?;
+    Some(format!(
+        "a pod has the sidecar of {mesh}, whose connections {LABEL} would break: use one mesh in namespace {}",
+        pod.metadata.namespace
+    ))
 }
 
 /// True if the pod takes part in mutual TLS.

@@ -24,7 +24,10 @@ use skep_net_plan::attachment::definition_kind;
 use skep_state::State;
 
 use self::hosts::Hosts;
-pub use self::warnings::{unserved, warnings};
+pub use self::{
+    secret_store::exceeds_grants,
+    warnings::{unserved, warnings},
+};
 use crate::grants::{self, Grants, Setting};
 
 /// True if the object may have privileges, or grant them.

@@ -4,7 +4,7 @@ use serde_json::{Map, Value};
 
 use super::{
     Validation,
-    unimplemented::{Foreign, alternative, classify},
+    unimplemented::{Foreign, classify},
 };
 use crate::{
     FieldError, Quantity, Reason, Time,
@@ -160,42 +160,38 @@ impl Checker {
     /// Reports a field that skep does not have.
     fn foreign(&mut self, name: &str, value: &Value, shape: &Struct, path: &Path<'_>) {
         let path = path.field(name);
-        let (reason, problem, hint) = match classify(&shape.name, name, value) {
-            Some(Foreign::Harmless) => return,
-            Some(Foreign::Disabled) => {
-                return self.warn(format!(
-                    "{path}: is dropped, as in Kubernetes without its feature gate"
-                ));
+        match classify(&shape.name, name, value) {
+            Some(Foreign::Harmless) => {}
+            Some(Foreign::Disabled) => self.warn(format!(
+                "{path}: is dropped, as in Kubernetes without its feature gate"
+            )),
+            Some(Foreign::NotImplemented) => {
+                let problem = "is not implemented by skep";
+                match self.validation {
+                    Validation::Strict => self.errors.push(&path, Reason::NotImplemented, problem),
+                    Validation::Warn => self.warn(format!("{path}: {problem} and is dropped")),
+                    Validation::Ignore => {}
+                }
             }
-            Some(Foreign::Security) => {
-                let message = "is not implemented by skep, and is refused because it concerns security";
-                return self.errors.push(&path, Reason::NotImplemented, message);
-            }
-            Some(Foreign::NotImplemented) => (
-                Reason::NotImplemented,
-                "is not implemented by skep",
-                alternative(&shape.name).to_owned(),
-            ),
-            None => return self.unknown(&path, &hint(name, shape)),
-        };
-        self.dropped(&path, reason, problem, &hint);
+            None => self.unknown(&path, &hint(name, shape)),
+        }
     }
 
+    /// Clients search the warning for Kubernetes' words.
     pub(super) fn unknown(&mut self, path: &Path<'_>, hint: &str) {
-        self.dropped(path, Reason::Unknown, "is not a known field", hint);
+        match self.validation {
+            Validation::Strict => {
+                self.errors
+                    .push(path, Reason::Unknown, format!("is not a known field{hint}"))
+            }
+            Validation::Warn => self.warn(format!("unknown field {:?} is dropped{hint}", path.to_string())),
+            Validation::Ignore => {}
+        }
     }
 
     pub(super) fn warn(&mut self, warning: String) {
         if self.warnings.len() < WARNINGS_MAX {
             self.warnings.push(warning);
-        }
-    }
-
-    fn dropped(&mut self, path: &Path<'_>, reason: Reason, problem: &str, hint: &str) {
-        match self.validation {
-            Validation::Strict => self.errors.push(path, reason, format!("{problem}{hint}")),
-            Validation::Warn => self.warn(format!("{path}: {problem} and is dropped{hint}")),
-            Validation::Ignore => {}
         }
     }
 

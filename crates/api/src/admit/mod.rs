@@ -121,27 +121,12 @@ fn decode_built_in(
         let known = validate::object(live);
         wrong.retain(|error| !known.contains(error));
     }
-    let is_reported =
-        |error: &FieldError| error.reason == Reason::Required && has_foreign_choice(error, &errors);
-    let wrong: Vec<_> = wrong.into_iter().filter(|error| !is_reported(error)).collect();
     errors.extend(wrong);
     if errors.is_empty() {
         Ok(Decoded { object, warnings })
     } else {
         Err(errors)
     }
-}
-
-/// True if a required field is missing only because an unimplemented alternative was set instead, which is reported
-/// already.
-fn has_foreign_choice(missing: &FieldError, errors: &[FieldError]) -> bool {
-    errors.iter().any(|error| {
-        let below = error
-            .field
-            .strip_prefix(&missing.field)
-            .and_then(|rest| rest.strip_prefix('.'));
-        error.reason == Reason::NotImplemented && below.is_some_and(|name| !name.contains(['.', '[']))
-    })
 }
 
 /// Determines the kind of a document, or why it has none.

@@ -11,34 +11,20 @@ pub(super) enum Foreign {
     Disabled,
     /// Refused or dropped with a warning, depending on the validation.
     NotImplemented,
-    /// Always refused: the other program would enforce a restriction that skep does not.
-    Security,
 }
 
 /// Fields that Kubernetes servers write into objects.
 const SERVER_WRITTEN: &[(&str, &[&str])] = &[("ObjectMeta", &["selfLink", "clusterName", "initializers"])];
 
-/// About things that skep does without: helper pods and routes that cert-manager makes, and the parts of a claim that are the same in every
-/// template.
-const POINTLESS: &[(&str, &[&str])] = &[
-    (
-        "AcmeHttp01Ingress",
-        &["serviceType", "podTemplate", "ingressTemplate"],
-    ),
-    ("AcmeHttp01Gateway", &["serviceType", "podTemplate", "labels"]),
-    ("AcmeGatewayReference", &["group", "kind", "sectionName", "port"]),
-    ("AcmeExternalAccountBinding", &["keyAlgorithm"]),
-    ("PersistentVolumeClaimTemplate", &["apiVersion", "kind", "status"]),
-];
-
-const SECURITY: &[(&str, &[&str])] = &[("CertificateSpec", &["nameConstraints"])];
+/// The parts of a claim that are the same in every template.
+const POINTLESS: &[(&str, &[&str])] = &[("PersistentVolumeClaimTemplate", &["apiVersion", "kind", "status"])];
 
 const DISABLED: &[(&str, &[&str])] = &[
     ("Device", &["nodeAllocatableResourceMappings"]),
     ("DeviceAttribute", &["bools", "ints", "strings", "versions"]),
     ("LeaseSpec", &["preferredHolder", "strategy"]),
     ("NodeSpec", &["configSource"]),
-    ("NodeStatus", &["config", "phase"]),
+    ("NodeStatus", &["config"]),
     ("PodSpec", &["schedulingGroup"]),
     ("PodStatus", &["nodeAllocatableResourceClaimStatuses", "resize"]),
     ("VolumeDataSource", &["namespace"]),
@@ -46,47 +32,10 @@ const DISABLED: &[(&str, &[&str])] = &[
     ("VolumeProjection", &["clusterTrustBundle", "podCertificate"]),
 ];
 
-/// Fields of earlier and later versions of Kubernetes, of cert-manager, and of snapshots.
+/// Fields of earlier and later versions of Kubernetes.
 const NOT_IMPLEMENTED: &[(&str, &[&str])] = &[
     ("PodSpec", &["workloadRef"]),
     ("ServiceSpec", &["topologyKeys"]),
-    (
-        "CertificateSpec",
-        &[
-            "literalSubject",
-            "otherNames",
-            "keystores",
-            "additionalOutputFormats",
-            "encodeUsagesInRequest",
-            "signatureAlgorithm",
-        ],
-    ),
-    ("IssuerSpec", &["vault", "venafi"]),
-    (
-        "AcmeIssuer",
-        &[
-            "preferredChain",
-            "disableAccountKeyGeneration",
-            "enableDurationFeature",
-        ],
-    ),
-    (
-        "AcmeDns01",
-        &[
-            "acmeDNS",
-            "akamai",
-            "azureDNS",
-            "cloudDNS",
-            "digitalocean",
-            "route53",
-            "webhook",
-        ],
-    ),
-    (
-        "CaIssuer",
-        &["crlDistributionPoints", "ocspServers", "issuingCertificateURLs"],
-    ),
-    ("SelfSignedIssuer", &["crlDistributionPoints"]),
     ("DeploymentSpec", &["rollbackTo"]),
     ("DaemonSetSpec", &["templateGeneration"]),
 ];
@@ -96,27 +45,14 @@ pub(super) fn classify(owner: &str, name: &str, value: &Value) -> Option<Foreign
     if lists(SERVER_WRITTEN, owner, name) || lists(POINTLESS, owner, name) {
         return Some(Foreign::Harmless);
     }
-    let class = if lists(SECURITY, owner, name) {
-        Foreign::Security
-    } else if lists(DISABLED, owner, name) {
+    let class = if lists(DISABLED, owner, name) {
         Foreign::Disabled
     } else if lists(NOT_IMPLEMENTED, owner, name) {
         Foreign::NotImplemented
     } else {
         return None;
     };
-    let harmless = is_empty(value) || changes_nothing(owner, name, value);
-    Some(if harmless { Foreign::Harmless } else { class })
-}
-
-/// The alternative to the unimplemented fields of the type `owner`, as the end of a message.
-pub(super) fn alternative(owner: &str) -> &'static str {
-    match owner {
-        "AcmeDns01" => {
-            "; use rfc2136, cloudflare, or a hook: a program on the servers that writes the record at any DNS provider"
-        }
-        _ => "",
-    }
+    Some(if is_empty(value) { Foreign::Harmless } else { class })
 }
 
 fn lists(table: &[(&str, &[&str])], owner: &str, name: &str) -> bool {
@@ -132,15 +68,6 @@ fn is_empty(value: &Value) -> bool {
         Value::Array(items) => items.is_empty(),
         Value::Object(fields) => fields.is_empty(),
         Value::Bool(_) | Value::Number(_) => false,
-    }
-}
-
-/// Values that describe what skep does anyway.
-fn changes_nothing(owner: &str, name: &str, value: &Value) -> bool {
-    match (owner, name) {
-        ("CertificateSpec", "encodeUsagesInRequest") => value == true,
-        ("AcmeIssuer", "disableAccountKeyGeneration" | "enableDurationFeature") => value == false,
-        _ => false,
     }
 }
 
@@ -173,20 +100,9 @@ mod tests {
 
     #[test]
     fn only_values_that_change_nothing_are_harmless() {
-        let class = |name, value| classify("CertificateSpec", name, &value);
-        assert_eq!(
-            class("encodeUsagesInRequest", json!(true)),
-            Some(Foreign::Harmless)
-        );
-        assert_eq!(
-            class("encodeUsagesInRequest", json!(false)),
-            Some(Foreign::NotImplemented)
-        );
-        assert_eq!(class("nameConstraints", json!({})), Some(Foreign::Harmless));
-        assert_eq!(
-            class("nameConstraints", json!({ "critical": true })),
-            Some(Foreign::Security)
-        );
+        let class = |name, value| classify("ServiceSpec", name, &value);
+        assert_eq!(class("topologyKeys", json!([])), Some(Foreign::Harmless));
+        assert_eq!(class("topologyKeys", json!(["*"])), Some(Foreign::NotImplemented));
         assert_eq!(class("afinity", json!({})), None);
     }
 }

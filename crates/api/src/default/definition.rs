@@ -26,7 +26,7 @@ pub(crate) fn definition(resource: &mut CustomResourceDefinition, warnings: &mut
 fn without_effect(resource: &CustomResourceDefinition) -> Vec<String> {
     if let Some(kind) = resource.built_in() {
         return vec![format!(
-            "skep has {kind} built in, with its own schema and controller; the definition is stored and has no effect"
+            "skep has {kind} built in: it keeps its own schema, and its objects outlive the definition"
         )];
     }
     let mut warnings = Vec::new();

@@ -18,7 +18,7 @@ use self::table::BUILT_IN;
 use crate::{Object, rollout};
 
 /// The newest format that this program supports.
-pub const NEWEST: u32 = 22;
+pub const NEWEST: u32 = 23;
 
 /// The oldest format that this program supports.
 pub const OLDEST: u32 = 1;
@@ -43,6 +43,9 @@ pub const ADDITIONAL_BLOCKS_SINCE: u32 = 18;
 
 /// The first format whose servers and agents follow the rules of Kubernetes 1.36.
 pub const KUBERNETES_1_36_SINCE: u32 = 20;
+
+/// The first format whose servers hand their work to the programs that people install, and restore objects with their status.
+pub const COUNTERPARTS_SINCE: u32 = 23;
 
 /// A part of a document that needs a newer format.
 #[derive(Clone, Debug, PartialEq, Eq)]

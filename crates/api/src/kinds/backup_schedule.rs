@@ -138,6 +138,9 @@ pub struct BackupAttempt {
     /// The data that it was not to save, each with the reason; at most 20 lines.
     #[serde(skip_serializing_if = "is_default")]
     pub left_out: Vec<String>,
+    /// The workloads whose members have claims that were saved at different moments.
+    #[serde(skip_serializing_if = "is_default")]
+    pub saved_apart: Vec<String>,
     /// The data that the good backup before it has, and that it no longer covers; at most 20 lines.
     #[serde(skip_serializing_if = "is_default")]
     pub dropped: Vec<String>,

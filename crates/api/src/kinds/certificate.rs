@@ -1,6 +1,7 @@
 //! Certificates that are issued and renewed automatically, as in `cert-manager.io/v1`.
 
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use crate::{Condition, ObjectMeta, StringMap, Time, is_default};
 
@@ -69,6 +70,30 @@ pub struct CertificateSpec {
     /// How many requests for it are kept; skep keeps none.
     #[serde(skip_serializing_if = "is_default")]
     pub revision_history_limit: Option<i32>,
+    /// The subject as an LDAP name. Needs cert-manager.
+    #[serde(skip_serializing_if = "is_default")]
+    pub literal_subject: String,
+    /// Alternative names by object identifier. Needs cert-manager.
+    #[serde(skip_serializing_if = "is_default")]
+    pub other_names: Option<Value>,
+    /// Stores of Java and PKCS #12 in the secret. Needs cert-manager.
+    #[serde(skip_serializing_if = "is_default")]
+    pub keystores: Option<Value>,
+    /// Further entries of the secret. Needs cert-manager.
+    #[serde(skip_serializing_if = "is_default")]
+    pub additional_output_formats: Option<Value>,
+    /// False leaves the usages out of the request. Needs cert-manager.
+    #[serde(skip_serializing_if = "is_default")]
+    pub encode_usages_in_request: Option<bool>,
+    /// The algorithm of the signature. Needs cert-manager.
+    #[serde(skip_serializing_if = "is_default")]
+    pub signature_algorithm: String,
+    /// The names that a CA may sign. Needs cert-manager.
+    #[serde(skip_serializing_if = "is_default")]
+    pub name_constraints: Option<Value>,
+    /// The hours in which it is renewed. Needs cert-manager.
+    #[serde(skip_serializing_if = "is_default")]
+    pub renewal: Option<Value>,
 }
 
 /// Labels and annotations of a certificate's secret.
@@ -91,10 +116,10 @@ pub struct CertificateSecretTemplate {
 pub struct IssuerReference {
     /// The issuer's name.
     pub name: String,
-    /// `Issuer`, of the certificate's namespace, or `ClusterIssuer`; Issuer where empty.
+    /// `Issuer`, of the certificate's namespace, `ClusterIssuer`, or the kind of an external issuer; Issuer where empty.
     #[serde(skip_serializing_if = "is_default")]
     pub kind: String,
-    /// `cert-manager.io`.
+    /// `cert-manager.io`, or the group of an external issuer, which needs cert-manager.
     #[serde(skip_serializing_if = "is_default")]
     pub group: String,
 }
@@ -211,4 +236,10 @@ pub struct CertificateStatus {
     /// How often issuing it failed in a row.
     #[serde(skip_serializing_if = "is_default")]
     pub failed_issuance_attempts: Option<i32>,
+    /// The secret with the key of cert-manager's current request.
+    #[serde(skip_serializing_if = "is_default")]
+    pub next_private_key_secret_name: String,
+    /// The ACME server's advice, as cert-manager records it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub acme: Option<Value>,
 }

@@ -3,6 +3,7 @@
 use std::net::{Ipv4Addr, Ipv6Addr};
 
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use crate::{SecretKeySelector, is_default, names};
 
@@ -23,6 +24,30 @@ pub struct AcmeDns01 {
     /// By a program on the servers; only in a ClusterIssuer, and with dnsZones or dnsNames in the solver's selector.
     #[serde(skip_serializing_if = "is_default")]
     pub hook: Option<AcmeDnsHook>,
+    /// Through acme-dns. Needs cert-manager.
+    #[serde(skip_serializing_if = "is_default", rename = "acmeDNS")]
+    pub acme_dns: Option<Value>,
+    /// Through Akamai. Needs cert-manager.
+    #[serde(skip_serializing_if = "is_default")]
+    pub akamai: Option<Value>,
+    /// Through Azure. Needs cert-manager.
+    #[serde(skip_serializing_if = "is_default", rename = "azureDNS")]
+    pub azure_dns: Option<Value>,
+    /// Through Google Cloud. Needs cert-manager.
+    #[serde(skip_serializing_if = "is_default", rename = "cloudDNS")]
+    pub cloud_dns: Option<Value>,
+    /// Through DigitalOcean. Needs cert-manager.
+    #[serde(skip_serializing_if = "is_default")]
+    pub digitalocean: Option<Value>,
+    /// Through AWS. Needs cert-manager.
+    #[serde(skip_serializing_if = "is_default")]
+    pub route53: Option<Value>,
+    /// Through an extension server. Needs cert-manager.
+    #[serde(skip_serializing_if = "is_default")]
+    pub webhook: Option<Value>,
+    /// The resolvers that check the record. Needs cert-manager.
+    #[serde(skip_serializing_if = "is_default")]
+    pub nameservers: Vec<String>,
 }
 
 /// Where a challenge's record is written if its name is a CNAME.

@@ -216,13 +216,23 @@ impl IngressClass {
     /// The annotation of the default class.
     pub const IS_DEFAULT: &'static str = "ingressclass.kubernetes.io/is-default-class";
 
-    /// True if skep serves it: its own, and that of ingress-nginx unless it has come with that controller's manifests.
+    /// True if skep serves it: its own, and that of ingress-nginx unless that program has taken it over.
     pub fn is_served(&self) -> bool {
-        let has = |key: &str, value: &str| self.metadata.labels.get(key).is_some_and(|own| own == value);
-        let has_own_proxy = has("app.kubernetes.io/name", "ingress-nginx")
-            && has("app.kubernetes.io/component", "controller");
+        let awaits_program = self
+            .metadata
+            .annotations
+            .contains_key(crate::marks::AWAITS_PROGRAM);
         self.spec.controller == Self::CONTROLLER
-            || self.spec.controller == Self::NGINX_CONTROLLER && !has_own_proxy
+            || self.spec.controller == Self::NGINX_CONTROLLER
+                && (awaits_program || !self.is_of_ingress_nginx())
+    }
+
+    /// True if it has come with the manifests of ingress-nginx.
+    pub fn is_of_ingress_nginx(&self) -> bool {
+        let has = |key: &str, value: &str| self.metadata.labels.get(key).is_some_and(|own| own == value);
+        self.spec.controller == Self::NGINX_CONTROLLER
+            && has("app.kubernetes.io/name", "ingress-nginx")
+            && has("app.kubernetes.io/component", "controller")
     }
 
     /// True if it is the default class.

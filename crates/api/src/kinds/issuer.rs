@@ -1,6 +1,7 @@
 //! The issuers of certificates, as in `cert-manager.io/v1`.
 
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use crate::{AcmeDns01, Condition, ObjectMeta, SecretKeySelector, StringMap, is_default};
 
@@ -46,6 +47,12 @@ pub struct IssuerSpec {
     /// By the certificate's own key.
     #[serde(skip_serializing_if = "is_default")]
     pub self_signed: Option<SelfSignedIssuer>,
+    /// By Vault. Needs cert-manager.
+    #[serde(skip_serializing_if = "is_default")]
+    pub vault: Option<Value>,
+    /// By Venafi. Needs cert-manager.
+    #[serde(skip_serializing_if = "is_default")]
+    pub venafi: Option<Value>,
 }
 
 /// An ACME server and how it is shown that a name is ours.
@@ -75,6 +82,18 @@ pub struct AcmeIssuer {
     /// How it is shown that a name is ours.
     #[serde(skip_serializing_if = "is_default")]
     pub solvers: Vec<AcmeSolver>,
+    /// The root of the chain to take. Needs cert-manager.
+    #[serde(skip_serializing_if = "is_default")]
+    pub preferred_chain: String,
+    /// True where a missing account key is not made. Needs cert-manager.
+    #[serde(skip_serializing_if = "is_default")]
+    pub disable_account_key_generation: bool,
+    /// True where orders state a duration. Needs cert-manager.
+    #[serde(skip_serializing_if = "is_default")]
+    pub enable_duration_feature: bool,
+    /// `None` ignores the advice of the server. Needs cert-manager.
+    #[serde(skip_serializing_if = "is_default")]
+    pub renewal_information_source: String,
 }
 
 /// Ties an ACME account to one that the server knows already.
@@ -87,6 +106,9 @@ pub struct AcmeExternalAccountBinding {
     pub key_id: String,
     /// The secret with the key, in base64url.
     pub key_secret_ref: SecretKeySelector,
+    /// Deprecated, and without effect.
+    #[serde(skip_serializing_if = "is_default")]
+    pub key_algorithm: String,
 }
 
 /// How it is shown that a name is ours.
@@ -103,6 +125,9 @@ pub struct AcmeSolver {
     /// By a record in the DNS; the only way for wildcards.
     #[serde(skip_serializing_if = "is_default")]
     pub dns01: Option<AcmeDns01>,
+    /// A pause in place of the check of the answer. Needs cert-manager.
+    #[serde(skip_serializing_if = "is_default")]
+    pub wait_instead_of_self_check: String,
 }
 
 /// The names that a solver is for: every stated field has to match.
@@ -142,6 +167,15 @@ pub struct AcmeHttp01Gateway {
     /// Gateways that skep serves.
     #[serde(skip_serializing_if = "is_default")]
     pub parent_refs: Vec<AcmeGatewayReference>,
+    /// The type of the solver's Service. Only cert-manager needs it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub service_type: String,
+    /// The solver's pod. Only cert-manager needs it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub pod_template: Option<Value>,
+    /// The labels of the solver's route. Only cert-manager needs it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub labels: StringMap,
 }
 
 /// Names a Gateway.
@@ -154,6 +188,18 @@ pub struct AcmeGatewayReference {
     /// Its namespace; that of the certificate by default.
     #[serde(skip_serializing_if = "is_default")]
     pub namespace: String,
+    /// The API group of the Gateway.
+    #[serde(skip_serializing_if = "is_default")]
+    pub group: String,
+    /// `Gateway`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub kind: String,
+    /// The listener for the solver's route. Only cert-manager needs it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub section_name: String,
+    /// The port for the solver's route. Only cert-manager needs it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub port: Option<i32>,
 }
 
 /// Settings of the ingress that answers an ACME server.
@@ -170,6 +216,15 @@ pub struct AcmeHttp01Ingress {
     /// The ingress that is changed for it; skep needs none.
     #[serde(skip_serializing_if = "is_default")]
     pub name: String,
+    /// The type of the solver's Service. Only cert-manager needs it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub service_type: String,
+    /// The solver's pod. Only cert-manager needs it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub pod_template: Option<Value>,
+    /// The solver's Ingress. Only cert-manager needs it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub ingress_template: Option<Value>,
 }
 
 /// A CA in a secret.
@@ -179,13 +234,26 @@ pub struct AcmeHttp01Ingress {
 pub struct CaIssuer {
     /// The secret with `tls.crt` and `tls.key`; that of a ClusterIssuer is in the namespace `kube-system`, or in `cert-manager`.
     pub secret_name: String,
+    /// URLs of revocation lists. Needs cert-manager.
+    #[serde(skip_serializing_if = "is_default")]
+    pub crl_distribution_points: Vec<String>,
+    /// URLs of OCSP responders. Needs cert-manager.
+    #[serde(skip_serializing_if = "is_default")]
+    pub ocsp_servers: Vec<String>,
+    /// URLs of the CA's certificate. Needs cert-manager.
+    #[serde(skip_serializing_if = "is_default", rename = "issuingCertificateURLs")]
+    pub issuing_certificate_urls: Vec<String>,
 }
 
 /// Certificates are signed with their own key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
-pub struct SelfSignedIssuer {}
+pub struct SelfSignedIssuer {
+    /// URLs of revocation lists. Needs cert-manager.
+    #[serde(skip_serializing_if = "is_default")]
+    pub crl_distribution_points: Vec<String>,
+}
 
 /// Observed state of an issuer.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -212,4 +280,7 @@ pub struct AcmeIssuerStatus {
     /// The e-mail address that it was registered with.
     #[serde(skip_serializing_if = "is_default")]
     pub last_registered_email: String,
+    /// cert-manager's hash of the account's key.
+    #[serde(skip_serializing_if = "is_default")]
+    pub last_private_key_hash: String,
 }

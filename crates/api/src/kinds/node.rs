@@ -163,6 +163,9 @@ pub struct NodeStatus {
     /// Optional features of Kubernetes that the node has, sorted; other schedulers read them.
     #[serde(skip_serializing_if = "is_default")]
     pub declared_features: Vec<String>,
+    /// Deprecated: only clients write it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub phase: String,
 }
 
 /// The ports of a node's daemons.

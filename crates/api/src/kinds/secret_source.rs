@@ -142,12 +142,27 @@ impl SecretSourceSpec {
     }
 }
 
+/// The prefixes of the regions outside `amazonaws.com`, with their domains.
+const AWS_PARTITIONS: [(&str, &str); 6] = [
+    ("cn-", "amazonaws.com.cn"),
+    ("eusc-", "amazonaws.eu"),
+    ("us-iso-", "c2s.ic.gov"),
+    ("us-isob-", "sc2s.sgov.gov"),
+    ("eu-isoe-", "cloud.adc-e.uk"),
+    ("us-isof-", "csp.hci.ic.gov"),
+];
+
 impl AwsSource {
     /// The URL of a service such as `secretsmanager`: the endpoint, or the region's if that is empty.
     pub fn url(service: &str, region: &str, endpoint: &str) -> String {
         match endpoint.trim_end_matches('/') {
-            "" if region.starts_with("cn-") => format!("https://{service}.{region}.amazonaws.com.cn"),
-            "" => format!("https://{service}.{region}.amazonaws.com"),
+            "" => {
+                let partition = AWS_PARTITIONS
+                    .iter()
+                    .find(|(prefix, _)| region.starts_with(prefix));
+                let domain = partition.map_or("amazonaws.com", |(_, domain)| domain);
+                format!("https://{service}.{region}.{domain}")
+            }
             endpoint => endpoint.to_owned(),
         }
     }
@@ -157,5 +172,26 @@ impl CredentialReference {
     /// Namespace and name of the Secret.
     pub fn secret(&self) -> ObjectKey {
         ObjectKey::new(&self.namespace, &self.name)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_region_has_the_domain_of_its_partition() {
+        for (region, domain) in [
+            ("eu-central-1", "amazonaws.com"),
+            ("us-gov-west-1", "amazonaws.com"),
+            ("cn-north-1", "amazonaws.com.cn"),
+            ("eusc-de-east-1", "amazonaws.eu"),
+            ("us-isob-east-1", "sc2s.sgov.gov"),
+        ] {
+            assert_eq!(
+                AwsSource::url("sts", region, ""),
+                format!("https://sts.{region}.{domain}")
+            );
+        }
     }
 }

@@ -78,6 +78,22 @@ impl Service {
     }
 }
 
+impl Service {
+    /// The `loadBalancerClass` of the Services that skep makes for itself, which no other balancer then claims.
+    pub const OWN_BALANCER: &'static str = "skep.io/load-balancer";
+
+    /// True if it names skep as its balancer.
+    pub fn has_own_balancer(&self) -> bool {
+        self.spec.load_balancer_class.as_deref() == Some(Self::OWN_BALANCER)
+    }
+
+    /// True if it is a LoadBalancer that names no other balancer than skep.
+    pub fn may_have_own_balancer(&self) -> bool {
+        self.spec.r#type == ServiceType::LoadBalancer
+            && (self.spec.load_balancer_class.is_none() || self.has_own_balancer())
+    }
+}
+
 impl Ingress {
     /// The deprecated annotation for the class.
     pub const CLASS: &'static str = "kubernetes.io/ingress.class";
@@ -111,21 +127,23 @@ const BUILT_IN: [&str; 2] = ["nginx", "skep"];
 
 impl IngressClass {
     /// True where skep serves ingresses of the class with this name, among all classes that there are. `None` is for ingresses
-    /// that name none: they have the default class, or are skep's where no other program has a class.
+    /// that name none: they have the default class. Without one, they are skep's if it has a class, or no other program has one.
     pub fn serves<'a>(name: Option<&str>, classes: impl IntoIterator<Item = &'a Self>) -> bool {
         let mut classes = classes.into_iter();
         if let Some(name) = name {
             let named = classes.find(|class| class.metadata.name == name);
             return named.map_or(BUILT_IN.contains(&name), Self::is_served);
         }
-        let mut are_all_served = true;
+        let mut has_own = false;
+        let mut has_others = false;
         for class in classes {
             if class.is_default_class() {
                 return class.is_served();
             }
-            are_all_served &= class.is_served();
+            has_own |= class.spec.controller == Self::CONTROLLER;
+            has_others |= !class.is_served();
         }
-        are_all_served
+        has_own || !has_others
     }
 }
 
@@ -204,6 +222,8 @@ mod tests {
         assert_eq!(serves(&[]), [true, true, false]);
         let theirs = class("traefik", "traefik.io/x", false);
         assert_eq!(serves(std::slice::from_ref(&theirs)), [false, true, false]);
+        let own = class("skep", IngressClass::CONTROLLER, false);
+        assert_eq!(serves(&[theirs.clone(), own]), [true, true, false]);
         let ours = class("inner", IngressClass::NGINX_CONTROLLER, true);
         assert_eq!(serves(&[theirs, ours]), [true, true, false]);
         let nginx = class("nginx", "example.com/x", true);

@@ -156,6 +156,25 @@ impl StorageClass {
         StorageDriver::named(&self.provisioner)
     }
 
+    /// The CSI driver to which Kubernetes hands the claims of this class, if its provisioner is a former part of Kubernetes.
+    pub fn migrated_to(&self) -> Option<&'static str> {
+        Some(match self.provisioner.strip_prefix("kubernetes.io/")? {
+            "aws-ebs" => "ebs.csi.aws.com",
+            "azure-disk" => "disk.csi.azure.com",
+            "azure-file" => "file.csi.azure.com",
+            "cinder" => "cinder.csi.openstack.org",
+            "gce-pd" => "pd.csi.storage.gke.io",
+            "portworx-volume" => "pxd.portworx.com",
+            "vsphere-volume" => "csi.vsphere.vmware.com",
+            _ => return None,
+        })
+    }
+
+    /// The program that provisions its volumes.
+    pub fn served_by(&self) -> &str {
+        self.migrated_to().unwrap_or(&self.provisioner)
+    }
+
     /// True if it is marked as the default class.
     pub fn is_default(&self) -> bool {
         self.metadata

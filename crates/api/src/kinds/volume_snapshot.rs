@@ -51,7 +51,7 @@ pub struct VolumeSnapshotSource {
 pub struct VolumeSnapshotStatus {
     /// True once claims can start from it.
     pub ready_to_use: bool,
-    /// The persistent volume or VolumeSnapshotContent that holds the copy.
+    /// The VolumeSnapshotContent that stands for the copy.
     #[serde(skip_serializing_if = "is_default")]
     pub bound_volume_snapshot_content_name: String,
     /// When the copy was complete.
@@ -63,6 +63,9 @@ pub struct VolumeSnapshotStatus {
     /// Why it is not ready.
     #[serde(skip_serializing_if = "is_default")]
     pub error: Option<VolumeSnapshotError>,
+    /// The group of which snapshot-controller has taken it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub volume_group_snapshot_name: String,
 }
 
 /// Why a snapshot is not ready.
@@ -72,6 +75,9 @@ pub struct VolumeSnapshotStatus {
 pub struct VolumeSnapshotError {
     /// The cause, for people.
     pub message: String,
+    /// When snapshot-controller has met the error.
+    #[serde(skip_serializing_if = "is_default")]
+    pub time: Option<Time>,
 }
 
 /// Specifies whether the data of snapshots is erased with them.

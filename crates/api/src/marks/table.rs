@@ -127,6 +127,16 @@ marks! {
     // Settings of the cluster
     /// On `kube-system`, the latest installed version of the built-in objects.
     DEFAULTS = "skep.io/defaults", Annotation, &["Namespace"], Number, Skep, [Servers];
+    /// On `kube-system`, who does the work of a program, whether or not it runs: `cert-manager=built-in,metallb=program`.
+    SERVED_BY = "skep.io/served-by", Annotation, &["Namespace"], List, Administrator, [Servers];
+    /// On `kube-system`, the programs that have taken over from their built-in counterparts, each with its workload.
+    HANDED_OVER = "skep.io/handed-over", Annotation, &["Namespace"], List, Skep, [Servers];
+    /// On `kube-system`, `true` leaves load balancers to a cloud's manager. It is set once all nodes have `--cloud-provider`.
+    CLOUD = "skep.io/cloud", Annotation, &["Namespace"], Flag, Administrator, [Servers, Commands];
+    /// The class has come with ingress-nginx, and skep serves it while that has not taken over.
+    AWAITS_PROGRAM = "skep.io/awaits-program", Annotation, &["IngressClass"], Flag, Skep, [Servers, Nodes];
+    /// Its author could not have written it for skep, which therefore does not connect to its provider.
+    UNREVIEWED = "skep.io/unreviewed", Annotation, &["SecretStore"], Flag, Skep, [Servers];
     /// On `kube-system`, switches IPv6 on.
     IPV6_PREFIX = "skep.io/ipv6-prefix", Annotation, &["Namespace"], Text, Author, [Servers, Nodes];
     /// On `kube-system`, takes IPv4 from the cluster.
@@ -249,7 +259,7 @@ marks! {
     /// The container of these two commands.
     BACKUP_CONTAINER = "backup.skep.io/container", Annotation, POD, Name, Author, [Servers];
     /// A restore has yet to give it back its owners.
-    LACKS_OWNERS = "backup.skep.io/lacks-owners", Annotation, ANY, Flag, Author, [Commands];
+    LACKS_OWNERS = "backup.skep.io/lacks-owners", Annotation, ANY, Flag, Author, [Servers, Commands];
 
     // Applications
     /// The user whose content a release's record has, with the servers' seal. A client may only state that the content is not its own.

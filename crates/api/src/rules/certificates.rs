@@ -30,6 +30,18 @@ impl Rules for Issuer {
 }
 
 impl Rules for Certificate {
+    const SELECTABLE: &'static [Selectable<Self>] = &[
+        ("spec.issuerRef.group", |one| {
+            one.spec.issuer_ref.group.as_str().into()
+        }),
+        ("spec.issuerRef.kind", |one| {
+            one.spec.issuer_ref.kind.as_str().into()
+        }),
+        ("spec.issuerRef.name", |one| {
+            one.spec.issuer_ref.name.as_str().into()
+        }),
+    ];
+
     fn apply_defaults(&mut self, _: &mut Vec<String>) {
         default::certificate::certificate(self);
     }

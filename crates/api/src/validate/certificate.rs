@@ -73,14 +73,12 @@ pub(crate) fn check(certificate: &Certificate, path: &Path<'_>, errors: &mut Err
 
 fn issuer(issuer: &IssuerReference, path: &Path<'_>, errors: &mut Errors) {
     meta::reference(&issuer.name, &path.field("name"), errors);
-    for (field, text, known) in [
-        ("kind", &issuer.kind, &["Issuer", "ClusterIssuer"][..]),
-        ("group", &issuer.group, &["cert-manager.io"][..]),
-    ] {
-        if !text.is_empty() && !known.contains(&text.as_str()) {
-            let message = format!("`{text}` is not supported: write {}", known.join(" or "));
-            errors.push(&path.field(field), Reason::NotSupported, message);
-        }
+    if !issuer.is_external() && !["", "Issuer", "ClusterIssuer"].contains(&issuer.kind.as_str()) {
+        let message = format!(
+            "`{}` is not supported: write Issuer or ClusterIssuer, or the group of an external issuer",
+            issuer.kind
+        );
+        errors.push(&path.field("kind"), Reason::NotSupported, message);
     }
 }
 
@@ -92,7 +90,8 @@ fn subject(spec: &CertificateSpec, path: &Path<'_>, errors: &mut Errors) {
         &spec.uris,
         &spec.email_addresses,
     ];
-    if spec.common_name.is_empty() && lists.iter().all(|list| list.is_empty()) {
+    let has_other_name = !spec.literal_subject.is_empty() || spec.other_names.is_some();
+    if !has_other_name && spec.common_name.is_empty() && lists.iter().all(|list| list.is_empty()) {
         errors.required(
             &path.field("dnsNames"),
             "is missing; write the names that the certificate is for",

@@ -207,7 +207,7 @@ fn mounts(container: &Container, spec: &PodSpec, path: &Path<'_>, errors: &mut E
             errors.required(&target, "is missing");
         } else if !seen.insert(&mount.mount_path) {
             errors.duplicate(&target, &mount.mount_path);
-        } else if !mount.mount_path.starts_with('/') {
+        } else if !mount.mount_path.starts_with('/') && !spec.is_for_windows() {
             errors.warn(
                 &target,
                 format!("`{0}` is relative, and means /{0}", mount.mount_path),

@@ -6,6 +6,7 @@ use crate::{AcmeCloudflare, AcmeDns01, AcmeRfc2136, AcmeSolver, IssuerSpec, erro
 /// Checks the `dns01` of the solver at `path`.
 pub(super) fn check(solver: &AcmeSolver, dns01: &AcmeDns01, path: &Path<'_>, errors: &mut Errors) {
     let own = path.field("dns01");
+    let others = dns01.providers_of_cert_manager();
     match (&dns01.rfc2136, &dns01.cloudflare, &dns01.hook) {
         (Some(server), None, None) => rfc2136(server, &own.field("rfc2136"), errors),
         (None, Some(login), None) => cloudflare(login, &own.field("cloudflare"), errors),
@@ -20,6 +21,7 @@ pub(super) fn check(solver: &AcmeSolver, dns01: &AcmeDns01, path: &Path<'_>, err
                 );
             }
         }
+        (None, None, None) if others.iter().any(|(_, is_stated)| *is_stated) => {}
         (None, None, None) => errors.required(
             &own,
             "needs rfc2136, cloudflare, or a hook: a program on the servers that writes the record at any DNS provider",

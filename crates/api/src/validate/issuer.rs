@@ -11,6 +11,8 @@ pub(crate) fn check(spec: &IssuerSpec, path: &Path<'_>, errors: &mut Errors) {
         ("acme", spec.acme.is_some()),
         ("ca", spec.ca.is_some()),
         ("selfSigned", spec.self_signed.is_some()),
+        ("vault", spec.vault.is_some()),
+        ("venafi", spec.venafi.is_some()),
     ];
     let methods: Vec<&str> = methods
         .into_iter()

@@ -6,12 +6,12 @@ use serde_json::json;
 use skep_api::{Object, format};
 
 /// The released formats, with their differences from the one before in `formats/N.txt`: a line adds a member, or removes it after `- `.
-const RELEASED: [u32; 21] = [
-    1, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22,
+const RELEASED: [u32; 22] = [
+    1, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23,
 ];
 
 /// The program's version when each format came. Members and upgrades distinguish programs by it.
-const VERSIONS: [(u32, &str); 17] = [
+const VERSIONS: [(u32, &str); 18] = [
     (6, "0.1.0"),
     (7, "0.2.0"),
     (8, "0.3.0"),
@@ -29,6 +29,7 @@ const VERSIONS: [(u32, &str); 17] = [
     (20, "0.19.0"),
     (21, "0.20.0"),
     (22, "0.21.0"),
+    (23, "1.1.0"),
 ];
 
 /// True for the members whose type has changed to one that holds all their valid values: the data of revisions in format 7,

@@ -141,7 +141,7 @@ impl Row {
             node: node.metadata.name.clone(),
             status,
             silent_since,
-            version: node.status.node_info.kubelet_version.clone(),
+            version: skep_api::kubernetes::release_of(&node.status.node_info.kubelet_version),
             upgrade: upgrade.and_then(|upgrade| open_part(upgrade, Machine::node(upgrade, node, now).step)),
             ..Self::default()
         }

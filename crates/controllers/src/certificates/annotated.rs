@@ -3,8 +3,10 @@
 use std::collections::BTreeMap;
 
 use skep_admission::certificates::Applicant;
-use skep_api::{Certificate, EventType, Kind, Object, ObjectKey, Resource, custom::GATEWAYS_SINCE, validate};
-use skep_state::{Change, DeleteOptions, State, StateEvent};
+use skep_api::{
+    Certificate, Counterpart, EventType, Kind, Object, ObjectKey, Resource, custom::GATEWAYS_SINCE, validate,
+};
+use skep_state::{Change, DeleteOptions, Handover, State, StateEvent};
 
 use super::{COMPONENT, content::names};
 use crate::{Context, Controller, EventNote, Reconciled, events, pods::versions};
@@ -29,6 +31,9 @@ impl Controller for AnnotatedController {
         if event.kind == self.0 {
             return event.after.iter().map(|object| object.key()).collect();
         }
+        if Handover::concerns(event) {
+            return self.all(state);
+        }
         if !is_edited(event) {
             return Vec::new();
         }
@@ -50,7 +55,8 @@ impl Controller for AnnotatedController {
 
     fn reconcile(&self, ctx: &Context<'_>, key: &ObjectKey) -> Reconciled {
         let mut result = Reconciled::default();
-        let is_served = self.0 == Kind::Ingress || ctx.state.format() >= GATEWAYS_SINCE;
+        let is_served = (self.0 == Kind::Ingress || ctx.state.format() >= GATEWAYS_SINCE)
+            && !ctx.state.is_handed_over(Counterpart::CertManager);
         let object = ctx
             .state
             .object(self.0, key)

@@ -69,6 +69,25 @@ impl Content {
             let not = if self.is_ca { "" } else { "not " };
             return Some(format!("it is {not}the certificate of a CA"));
         }
+        self.key_difference(spec)
+    }
+
+    /// The fields of `spec.privateKey` without which cert-manager, whose default is RSA, would replace the key.
+    pub fn key_to_state(&self, spec: &CertificateSpec) -> Option<(PrivateKeyAlgorithm, i32)> {
+        let is_stated = spec
+            .private_key
+            .iter()
+            .any(|key| key.algorithm.is_some() || key.size != 0);
+        let (algorithm, bits) = self.key;
+        let size = match (algorithm, bits) {
+            (PrivateKeyAlgorithm::Ed25519, _) | (PrivateKeyAlgorithm::ECDSA, 256) => 0,
+            _ => bits,
+        };
+        (!is_stated && self.key != (PrivateKeyAlgorithm::RSA, 2048)).then_some((algorithm, size))
+    }
+
+    /// How the key differs from one that the spec states.
+    pub(super) fn key_difference(&self, spec: &CertificateSpec) -> Option<String> {
         let requested = spec.private_key.as_ref();
         let is_stated = requested.is_some_and(|key| key.algorithm.is_some() || key.size != 0);
         let (algorithm, bits) = self.key;
@@ -76,7 +95,7 @@ impl Content {
     }
 }
 
-/// The algorithm and the bits of the key that a Certificate asks for.
+/// The algorithm and the bits of the key that a Certificate asks for. ECDSA is the default, as RSA takes a small board seconds.
 pub fn key_of(spec: &CertificateSpec) -> (PrivateKeyAlgorithm, i32) {
     let key = spec.private_key.clone().unwrap_or_default();
     let algorithm = match key.algorithm {

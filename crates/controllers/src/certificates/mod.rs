@@ -6,6 +6,7 @@
 mod annotated;
 mod backoff;
 mod content;
+mod handover;
 mod next;
 mod readiness;
 mod secret;
@@ -17,9 +18,10 @@ pub use skep_admission::certificates::{AnyIssuer, OWN_CA, own_issuer};
 pub(crate) use annotated::AnnotatedController;
 pub use backoff::next_try;
 pub use content::{Content, key_of, names};
-pub use next::{ExistingSecret, Step, acme_names, check_issued, next};
+pub use handover::state_key;
+pub use next::{ExistingSecret, Step, acme_names, check_issued, keeps_key, next};
 pub use readiness::issuer_warning;
-pub use secret::{TLS_SECRET, filled, labelled};
+pub use secret::{TLS_SECRET, filled, labelled, left_to_cert_manager};
 pub use solver::{Challenge, challenge};
 pub use status::{failed, issued, issuer_status, issuing, status};
 

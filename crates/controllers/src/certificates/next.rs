@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use skep_admission::certificates::reference;
+use skep_admission::{certificates::reference, plugins::counterparts::needs_cert_manager};
 use skep_api::{
-    AcmeIssuer, Certificate, CertificateSpec, ObjectKey, Secret, Time, X509Subject, names as texts,
+    AcmeIssuer, Certificate, CertificateSpec, ObjectKey, PrivateKeyRotationPolicy, Secret, Time,
+    names as texts,
 };
 use skep_state::State;
 
@@ -71,11 +72,37 @@ pub fn next(state: &State, certificate: &Certificate, found: Option<&ExistingSec
     if let Some((reason, message)) = obstacle(state, certificate) {
         return Step::Blocked { reason, message };
     }
+    if let Some(message) = found.and_then(|found| unfit_key(&certificate.spec, found)) {
+        return Step::Blocked {
+            reason: "CannotRegenerateKey",
+            message,
+        };
+    }
     let failed_at = certificate.status.last_failure_time.unwrap_or_default();
     match next_try(&certificate.status).filter(|at| now < *at && !is_ahead(failed_at, now)) {
         Some(at) => Step::Wait(at),
         None => Step::Issue(why),
     }
+}
+
+/// True if a renewal has to use the present key.
+pub fn keeps_key(spec: &CertificateSpec) -> bool {
+    let policy = spec.private_key.as_ref().and_then(|key| key.rotation_policy);
+    policy == Some(PrivateKeyRotationPolicy::Never)
+}
+
+/// A key that is never to change is not replaced for the sake of another field: all trust in a CA would end.
+fn unfit_key(spec: &CertificateSpec, found: &ExistingSecret<'_>) -> Option<String> {
+    let difference = found
+        .content
+        .as_ref()
+        .ok()
+        .filter(|_| keeps_key(spec))?
+        .key_difference(spec)?;
+    Some(format!(
+        "{difference}, and rotationPolicy is Never: state that in spec.privateKey, or delete secret {} for a new key",
+        spec.secret_name
+    ))
 }
 
 /// Checks a certificate that was just issued: it has to be good for a while, or it would be issued again and again.
@@ -129,11 +156,13 @@ fn obstacle(state: &State, certificate: &Certificate) -> Option<(&'static str, S
     if let Some(message) = taken(state, certificate) {
         return Some(("SecretInUse", message));
     }
-    let subject = certificate.spec.subject.as_ref();
-    if let Some(field) = subject.and_then(several) {
-        let message =
-            format!("skep writes one value of spec.subject.{field} into a certificate: remove the others");
-        return Some(("NotSupported", message));
+    if let Some(one) = certificate
+        .spec
+        .unimplemented()
+        .iter()
+        .find(|one| one.is_blocking)
+    {
+        return Some(("NotSupported", needs_cert_manager(&one.field)));
     }
     let Some(issuer) = AnyIssuer::of(state, certificate) else {
         let (kind, key) = reference(certificate);
@@ -180,21 +209,6 @@ fn taken(state: &State, certificate: &Certificate) -> Option<String> {
             holder.metadata.name
         )
     })
-}
-
-/// The field of a subject that has several values.
-fn several(subject: &X509Subject) -> Option<&'static str> {
-    let lists = [
-        ("organizations", &subject.organizations),
-        ("organizationalUnits", &subject.organizational_units),
-        ("countries", &subject.countries),
-        ("provinces", &subject.provinces),
-        ("localities", &subject.localities),
-        ("streetAddresses", &subject.street_addresses),
-        ("postalCodes", &subject.postal_codes),
-    ];
-    let mut several = lists.into_iter().filter(|(_, values)| values.len() > 1);
-    several.next().map(|(field, _)| field)
 }
 
 fn not_for_acme(certificate: &Certificate, acme: &AcmeIssuer) -> Option<String> {

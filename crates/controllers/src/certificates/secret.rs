@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use skep_admission::certificates::CERTIFICATE_NAME;
 use skep_api::marks::{ISSUED_FOR, SECRET_TEMPLATE};
 use skep_api::{
-    Certificate, CertificateSecretTemplate, ObjectKey, ObjectMeta, Secret,
+    Certificate, CertificatePrivateKey, CertificateSecretTemplate, ObjectKey, ObjectMeta, Secret,
     hash::{fnv, word},
 };
 use skep_state::State;
@@ -76,16 +76,36 @@ pub(super) fn holder<'a>(state: &'a State, secret: &Secret) -> Option<&'a Certif
 pub(super) fn is_issued_for(certificate: &Certificate, secret: &Secret) -> bool {
     let annotations = &secret.metadata.annotations;
     if let Some(hash) = annotations.get(ISSUED_FOR) {
-        return *hash == fingerprint(certificate);
+        return [certificate, &without_key_type(certificate)]
+            .into_iter()
+            .any(|one| *hash == fingerprint(one));
     }
     let issuer = &certificate.spec.issuer_ref;
     let is_same = |name: &str, value: &str| annotations.get(name).is_none_or(|noted| noted == value);
     is_same(ISSUER, &issuer.name) && is_same(ISSUER_KIND, &issuer.kind)
 }
 
+/// The secret without skep's record of its issuance, which cert-manager would let go out of date; `None` if it has none.
+pub fn left_to_cert_manager(secret: &Secret) -> Option<Secret> {
+    let mut left = secret.clone();
+    left.metadata.annotations.remove(ISSUED_FOR).map(|_| left)
+}
+
+/// To state the type of the present key asks for no other certificate.
+fn without_key_type(certificate: &Certificate) -> Certificate {
+    let mut plain = certificate.clone();
+    let key = plain.spec.private_key.take().map(|key| CertificatePrivateKey {
+        algorithm: None,
+        size: 0,
+        ..key
+    });
+    plain.spec.private_key = key.filter(|key| *key != CertificatePrivateKey::default());
+    plain
+}
+
 /// A hash of all that a certificate depends on.
 fn fingerprint(certificate: &Certificate) -> String {
-    let mut spec = certificate.spec.clone();
+    let mut spec = certificate.spec.implemented();
     spec.secret_name.clear();
     spec.secret_template = None;
     spec.renew_before = None;

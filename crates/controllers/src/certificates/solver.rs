@@ -51,6 +51,13 @@ pub fn challenge<'a>(
     };
     let candidates = acme.solvers.iter().filter_map(candidate);
     match candidates.min_by_key(|(_, specificity)| Reverse(*specificity)) {
+        Some((Challenge::Dns01(dns01), _))
+            if dns01.rfc2136.is_none() && dns01.cloudflare.is_none() && dns01.hook.is_none() =>
+        {
+            Err(format!(
+                "only cert-manager has the provider of the solver for {name}: install it, use rfc2136, cloudflare or a hook"
+            ))
+        }
         Some((challenge, _)) => Ok(challenge),
         None if is_wildcard => Err(format!(
             "the wildcard {name} needs a dns01 solver, and the issuer has none for it: add one"

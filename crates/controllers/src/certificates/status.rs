@@ -5,7 +5,7 @@ use skep_api::{
 };
 
 use super::{
-    Content, Step,
+    AnyIssuer, Content, Step,
     next::{ExistingSecret, sound},
     readiness::READY,
 };
@@ -26,11 +26,21 @@ pub fn status(
     let is_sound = sound(certificate, found).is_ok_and(|content| now < content.not_after);
     match step {
         Step::Keep(_) => forget_failures(&mut status),
-        Step::Blocked { reason, message } => set(&mut status, ISSUING, false, reason, message, now),
+        Step::Blocked { reason, message } => {
+            set(&mut status, certificate, ISSUING, false, reason, message, now)
+        }
         Step::Issue(_) | Step::Wait(_) => {}
     }
     if is_sound {
-        set(&mut status, READY, true, "Ready", "it is up to date", now);
+        set(
+            &mut status,
+            certificate,
+            READY,
+            true,
+            "Ready",
+            "it is up to date",
+            now,
+        );
         return status;
     }
     let (reason, message) = match step {
@@ -40,17 +50,17 @@ pub fn status(
             None => ("Expired".to_owned(), "it has expired".to_owned()),
         },
     };
-    set(&mut status, READY, false, &reason, &message, now);
+    set(&mut status, certificate, READY, false, &reason, &message, now);
     status
 }
 
 /// The status while it is being issued.
 pub fn issuing(certificate: &Certificate, why: &str, now: Time) -> CertificateStatus {
     let mut status = certificate.status.clone();
-    set(&mut status, ISSUING, true, "Issuing", why, now);
+    set(&mut status, certificate, ISSUING, true, "Issuing", why, now);
     if !Condition::is_true(&status.conditions, READY) {
         let message = format!("it is being issued: {why}");
-        set(&mut status, READY, false, "Issuing", &message, now);
+        set(&mut status, certificate, READY, false, "Issuing", &message, now);
     }
     status
 }
@@ -61,9 +71,9 @@ pub fn failed(certificate: &Certificate, message: &str, now: Time) -> Certificat
     status.last_failure_time = Some(now.whole_secs());
     let failures = status.failed_issuance_attempts.unwrap_or_default();
     status.failed_issuance_attempts = Some(failures.saturating_add(1));
-    set(&mut status, ISSUING, false, "Failed", message, now);
+    set(&mut status, certificate, ISSUING, false, "Failed", message, now);
     if !Condition::is_true(&status.conditions, READY) {
-        set(&mut status, READY, false, "Failed", message, now);
+        set(&mut status, certificate, READY, false, "Failed", message, now);
     }
     status
 }
@@ -74,19 +84,28 @@ pub fn issued(certificate: &Certificate, content: &Content, now: Time) -> Certif
     status.revision = Some(status.revision.unwrap_or_default().saturating_add(1));
     forget_failures(&mut status);
     dates(&mut status, &certificate.spec, Some(content));
-    set(&mut status, READY, true, "Ready", "it is up to date", now);
+    set(
+        &mut status,
+        certificate,
+        READY,
+        true,
+        "Ready",
+        "it is up to date",
+        now,
+    );
     status
 }
 
 /// The status of an issuer that can sign, or cannot for this reason.
-pub fn issuer_status(present: &IssuerStatus, outcome: Result<&str, &str>, now: Time) -> IssuerStatus {
-    let mut status = present.clone();
+pub fn issuer_status(issuer: AnyIssuer<'_>, outcome: Result<&str, &str>, now: Time) -> IssuerStatus {
+    let mut status = issuer.status().clone();
     let (holds, reason, message) = match outcome {
         Ok(message) => (ConditionStatus::True, "Ready", message),
         Err(message) => (ConditionStatus::False, "NotReady", message),
     };
     let condition = Condition {
         last_transition_time: Some(now.whole_secs()),
+        observed_generation: issuer.meta().generation,
         ..Condition::new(READY, holds, reason, message)
     };
     Condition::set(&mut status.conditions, condition);
@@ -102,10 +121,19 @@ fn dates(status: &mut CertificateStatus, spec: &CertificateSpec, content: Option
 fn forget_failures(status: &mut CertificateStatus) {
     status.failed_issuance_attempts = None;
     status.last_failure_time = None;
+    status.next_private_key_secret_name.clear();
     status.conditions.retain(|condition| condition.r#type != ISSUING);
 }
 
-fn set(status: &mut CertificateStatus, r#type: &str, holds: bool, reason: &str, message: &str, now: Time) {
+fn set(
+    status: &mut CertificateStatus,
+    certificate: &Certificate,
+    r#type: &str,
+    holds: bool,
+    reason: &str,
+    message: &str,
+    now: Time,
+) {
     let holds = if holds {
         ConditionStatus::True
     } else {
@@ -113,6 +141,7 @@ fn set(status: &mut CertificateStatus, r#type: &str, holds: bool, reason: &str, 
     };
     let condition = Condition {
         last_transition_time: Some(now.whole_secs()),
+        observed_generation: certificate.metadata.generation,
         ..Condition::new(r#type, holds, reason, message)
     };
     Condition::set(&mut status.conditions, condition);

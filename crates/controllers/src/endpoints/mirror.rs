@@ -17,7 +17,7 @@ use super::{
 use crate::{Context, Controller, Reconciled, pods::versions};
 
 /// The controller's value of a slice's managed-by label.
-const MANAGER: &str = "endpointslicemirroring-controller.k8s.io";
+pub(super) const MANAGER: &str = "endpointslicemirroring-controller.k8s.io";
 
 /// The label of Endpoints that are not to be mirrored.
 const SKIP: &str = "endpointslice.kubernetes.io/skip-mirror";

@@ -8,9 +8,11 @@ mod backends;
 mod legacy;
 mod mirror;
 mod slices;
+mod strays;
 
 pub(crate) use arrange::{Group, Slices};
 pub(crate) use backends::Backend;
 pub(crate) use legacy::EndpointsController;
 pub(crate) use mirror::MirrorController;
 pub(crate) use slices::EndpointSliceController;
+pub(crate) use strays::StraySliceController;

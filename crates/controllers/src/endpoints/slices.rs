@@ -13,7 +13,7 @@ use super::{
 use crate::{Context, Controller, Reconciled, rollout::share};
 
 /// The controller's value of a slice's managed-by label.
-const MANAGER: &str = "endpointslice-controller.k8s.io";
+pub(super) const MANAGER: &str = "endpointslice-controller.k8s.io";
 
 /// The label of slices whose Service has no virtual IP.
 pub(super) const HEADLESS: &str = "service.kubernetes.io/headless";

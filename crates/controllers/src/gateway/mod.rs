@@ -19,7 +19,7 @@ use crate::{
     load_balancer::{foreign, nodes},
 };
 
-const NAME: &str = "gateway-controller";
+pub(crate) const NAME: &str = "gateway-controller";
 
 /// Counting the routes of a Gateway reads all routes, and each of their statuses wakes it.
 const GATEWAY_REST: Duration = Duration::from_millis(500);

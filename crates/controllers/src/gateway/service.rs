@@ -82,7 +82,7 @@ fn addresses(service: &Service, requested: &[IpAddr]) -> Result<Vec<String>, Str
         .load_balancer
         .ingress
         .iter()
-        .map(|one| one.ip.clone());
+        .map(|one| if one.ip.is_empty() { &one.hostname } else { &one.ip }.clone());
     let assigned: Vec<String> = assigned.filter(|address| !address.is_empty()).collect();
     if assigned.is_empty() {
         let condition = Condition::find(&service.status.conditions, Exposure::CONDITION);

@@ -57,7 +57,7 @@ pub(super) fn reconcile(
     });
     let shown = addresses.iter().flatten().take(ADDRESSES_MAX);
     Some(json!({
-        "addresses": Vec::from_iter(shown.map(|address| json!({ "type": "IPAddress", "value": address }))),
+        "addresses": Vec::from_iter(shown.map(|address| json!({ "type": address_type(address), "value": address }))),
         "conditions": conditions.finish(),
         "listeners": Vec::from_iter(listeners),
     }))
@@ -181,4 +181,13 @@ fn first<'a, 'b>(
             fault(listener)?.message
         ))
     })
+}
+
+/// A cloud gives its balancers names.
+fn address_type(address: &str) -> &'static str {
+    if address.parse::<std::net::IpAddr>().is_ok() {
+        "IPAddress"
+    } else {
+        "Hostname"
+    }
 }

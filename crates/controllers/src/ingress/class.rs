@@ -1,6 +1,9 @@
-//! The class that Ingresses have where nobody has made any.
+//! The class of skep. Webhooks of other controllers refuse an Ingress whose class has no object.
 
-use skep_api::{Ingress, IngressClass, IngressClassSpec, Kind, ObjectKey, ObjectMeta, Resource};
+use skep_api::{
+    Ingress, IngressClass, IngressClassSpec, Kind, ObjectKey, ObjectMeta, Resource,
+    format::COUNTERPARTS_SINCE,
+};
 use skep_state::{Change, State, StateEvent};
 
 use crate::{Context, Controller, Reconciled};
@@ -8,7 +11,7 @@ use crate::{Context, Controller, Reconciled};
 /// The name of the class, which is the controller's only key.
 const CLASS: &str = "skep";
 
-/// Makes a default IngressClass once there is an Ingress and no class.
+/// Makes the class once there is an Ingress or another class. It is the default if it is the first.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct IngressClassController;
 
@@ -39,22 +42,32 @@ impl Controller for IngressClassController {
     fn reconcile(&self, ctx: &Context<'_>, _: &ObjectKey) -> Reconciled {
         let mut result = Reconciled::default();
         if is_missing(ctx.state) {
-            result.changes.push(Change::create(default_class()));
+            result.changes.push(Change::create(own_class(
+                ctx.state.count(Kind::IngressClass) == 0,
+            )));
         }
         result
     }
 }
 
 fn is_missing(state: &State) -> bool {
-    let mut ingresses = state.list::<Ingress>(None);
-    state.count(Kind::IngressClass) == 0 && ingresses.any(|ingress| !ingress.meta().is_deleting())
+    if state.count(Kind::IngressClass) == 0 {
+        return state
+            .list::<Ingress>(None)
+            .any(|ingress| !ingress.meta().is_deleting());
+    }
+    let is_own = |class: &IngressClass| {
+        class.metadata.name == CLASS || class.spec.controller == IngressClass::CONTROLLER
+    };
+    state.format() >= COUNTERPARTS_SINCE && !state.list(None).any(is_own)
 }
 
-fn default_class() -> IngressClass {
+fn own_class(is_default: bool) -> IngressClass {
+    let default = is_default.then(|| (IngressClass::IS_DEFAULT.to_owned(), "true".to_owned()));
     IngressClass {
         metadata: ObjectMeta {
             name: CLASS.to_owned(),
-            annotations: [(IngressClass::IS_DEFAULT.to_owned(), "true".to_owned())].into(),
+            annotations: default.into_iter().collect(),
             ..ObjectMeta::default()
         },
         spec: IngressClassSpec {

@@ -1,5 +1,6 @@
 //! Addresses that another controller has published in the status of an Ingress or a Service.
 
+use skep_admission::load_balancer::metallb::has_allocated;
 use skep_api::{Object, ObjectMeta, Resource, Service};
 use skep_state::{Change, Precondition};
 
@@ -19,9 +20,10 @@ pub(crate) fn publisher(meta: &ObjectMeta) -> Option<&str> {
     Some(&entry.manager)
 }
 
-/// The [`publisher`] of a Service's addresses, if it has any.
+/// The [`publisher`] of a Service's addresses, if it has any, and skep has not inherited them from MetalLB.
 pub(super) fn of_service(service: &Service) -> Option<&str> {
-    publisher(&service.metadata).filter(|_| !service.status.load_balancer.ingress.is_empty())
+    let is_inherited = has_allocated(service) && service.exposure().is_some();
+    publisher(&service.metadata).filter(|_| !service.status.load_balancer.ingress.is_empty() && !is_inherited)
 }
 
 /// The event for an object that skep would publish addresses for.

@@ -182,8 +182,7 @@ impl<'a> Ledger<'a> {
 }
 
 fn is_ours(service: &Service) -> bool {
-    service.spec.r#type == ServiceType::LoadBalancer
-        && service.spec.load_balancer_class.is_none()
+    service.may_have_own_balancer()
         && !service.metadata.is_deleting()
         && foreign::of_service(service).is_none()
 }

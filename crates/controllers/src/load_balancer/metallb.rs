@@ -4,14 +4,14 @@ use std::{collections::BTreeSet, time::Duration};
 
 use serde_json::json;
 use skep_admission::load_balancer::metallb::{
-    self, ADVERTISEMENTS, GROUP, POOLS, advertisement, has_class, is_controller, is_trusted, pool,
+    self, ADVERTISEMENTS, GROUP, POOLS, advertisement, is_trusted, pool,
 };
 use skep_api::marks::IP_ADDRESS_POOL;
 use skep_api::{
     AddressPool, CustomObject, Deployment, EventType, IpFamily, Kind, Namespace, Node, Object, ObjectKey,
     custom::METALLB_SINCE, validate,
 };
-use skep_state::{Change, DeleteOptions, State, StateEvent};
+use skep_state::{Change, DeleteOptions, Handover, State, StateEvent};
 
 use super::pool::usage;
 use crate::{Context, Controller, EventNote, Reconciled, events::is_recorded, pods::versions};
@@ -182,10 +182,20 @@ fn warning(object: &CustomObject, reason: &str, message: String) -> EventNote {
 
 /// True if the event may change whether MetalLB is installed or runs.
 pub(super) fn concerns(event: &StateEvent) -> bool {
-    let role = |deployment: &Deployment| is_controller(deployment).then(|| has_class(deployment));
+    let is_metallb = |one: &Deployment| {
+        one.spec
+            .template
+            .metadata
+            .labels
+            .values()
+            .any(|value| value == "metallb")
+    };
     match versions::<Deployment>(event) {
-        Some((before, after)) => before.and_then(role) != after.and_then(role),
-        None => event.kind == Kind::CustomResourceDefinition && event.key.name == POOLS,
+        Some((before, after)) => {
+            before.into_iter().chain(after).any(is_metallb)
+                && before.map(|one| &one.spec) != after.map(|one| &one.spec)
+        }
+        None => Handover::concerns(event),
     }
 }
 

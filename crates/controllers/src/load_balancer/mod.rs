@@ -12,3 +12,4 @@ pub(crate) use free_addresses::FreeAddresses;
 pub(crate) use metallb::MetallbPoolController;
 pub(crate) use pool::AddressPoolController;
 pub(crate) use service::LoadBalancerController;
+pub(crate) use service::other_controller;

@@ -5,8 +5,9 @@ use std::net::IpAddr;
 use skep_admission::{
     grants::{Grants, Setting},
     load_balancer::{
+        cloud::{is_on_cloud, needs_own_class},
         demand::{Demand, Unmet},
-        metallb::is_installed as is_metallb_installed,
+        metallb::{has_allocated, is_installed as is_metallb_installed},
         proxy_ports, request, sharing,
     },
 };
@@ -14,7 +15,7 @@ use skep_api::{
     ADDRESS_SHARING_SINCE, AddressPool, Condition, ConditionStatus, Exposure, IpFamily, Kind, Namespace,
     Node, ObjectKey, Protocol, Resource, Service, ServicePort, ServiceStatus, ServiceType, reserved_port,
 };
-use skep_state::{Claim, State, StateEvent};
+use skep_state::{Change, Claim, State, StateEvent};
 
 use super::{
     foreign,
@@ -97,9 +98,13 @@ impl Controller for LoadBalancerController {
         let Some(service) = ctx.state.get::<Service>(key) else {
             return result;
         };
-        let is_ours = service.spec.r#type == ServiceType::LoadBalancer
-            && service.spec.load_balancer_class.is_none()
-            && !service.metadata.is_deleting();
+        let is_ours = service.may_have_own_balancer() && !service.metadata.is_deleting();
+        if is_ours && needs_own_class(ctx.state, service) && foreign::of_service(service).is_none() {
+            let mut claimed = service.clone();
+            claimed.spec.load_balancer_class = Some(Service::OWN_BALANCER.to_owned());
+            result.changes.push(Change::update(claimed));
+            return result;
+        }
         let other = is_ours.then(|| other_controller(ctx.state, service)).flatten();
         if let Some(message) = other {
             let note = EventNote::normal(service, NAME, "ForeignController", message);
@@ -108,7 +113,7 @@ impl Controller for LoadBalancerController {
                 .extend((!is_recorded(ctx.state, &note)).then_some(note));
         }
         let known = Condition::find(&service.status.conditions, Exposure::CONDITION);
-        let publisher = foreign::of_service(service);
+        let publisher = foreign::of_service(service).filter(|_| !is_inherited(ctx.state, service));
         let status = if is_ours && other.is_none() && publisher.is_none() {
             let outcome = outcome(ctx, service);
             result.events.extend(warnings(ctx.state, service, &outcome));
@@ -120,6 +125,8 @@ impl Controller for LoadBalancerController {
             let mut status = service.status.clone();
             match publisher {
                 Some(publisher) => result.events.push(foreign::note(service, NAME, publisher)),
+                // MetalLB keeps an address of its pools, and clears any other.
+                None if other.is_some() && service.exposure() == Some(Exposure::Pool) => {}
                 None => status.load_balancer.ingress.clear(),
             }
             let own = [Exposure::CONDITION, Exposure::OVERRIDES, Exposure::SHAREABLE];
@@ -140,15 +147,26 @@ impl Controller for LoadBalancerController {
     }
 }
 
-/// The reason why another program gives the Service its address. On a cloud, the nodes' addresses may be public ones.
-fn other_controller(state: &State, service: &Service) -> Option<&'static str> {
-    if is_metallb_installed(state) {
-        return Some("MetalLB is installed, so skep leaves the address to it");
+/// The reason why another program gives the Service its address.
+pub(crate) fn other_controller(state: &State, service: &Service) -> Option<&'static str> {
+    if service.has_own_balancer() {
+        return None;
     }
-    let mut nodes = state.list::<Node>(None).peekable();
-    let is_on_cloud = nodes.peek().is_some() && nodes.all(Node::has_cloud_manager);
-    (is_on_cloud && service.exposure().is_none() && state.list::<AddressPool>(None).next().is_none())
-        .then_some("all nodes have --cloud-provider external, so skep leaves the address to the cloud controller manager")
+    if is_metallb_installed(state) {
+        return Some("MetalLB has taken over, so skep leaves the address to it");
+    }
+    let has_pools = || state.list::<AddressPool>(None).next().is_some();
+    (service.exposure().is_none() && is_on_cloud(state) && !has_pools())
+        .then_some("the cluster is on a cloud, so skep leaves the address to the cloud controller manager")
+}
+
+/// True if MetalLB has given the address from a pool that skep serves now.
+fn is_inherited(state: &State, service: &Service) -> bool {
+    has_allocated(service)
+        && matches!(
+            Demand::of(state, service, service.families()[0]),
+            Ok(Demand::Kept(..))
+        )
 }
 
 /// The new events: why the Service has no address or not the requested one, and annotations without effect.

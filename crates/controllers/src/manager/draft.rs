@@ -3,7 +3,7 @@
 use skep_api::ObjectKey;
 use skep_state::{Change, Refusal};
 
-use super::{queue::Work, scheduling::Placement};
+use super::{placement::Placement, queue::Work};
 use crate::EventNote;
 
 /// The origin of a change.
@@ -58,6 +58,7 @@ impl Draft {
             marks,
             changes,
             notes,
+            ..
         } = placement;
         self.add_record(marks);
         let origin = |_: &Change| Origin::Placement(pod.clone(), uid.clone());

@@ -5,6 +5,9 @@
 
 mod binding_events;
 mod draft;
+mod gate;
+mod held;
+mod placement;
 mod policies;
 mod queue;
 mod rebalancing;
@@ -16,12 +19,11 @@ mod waiting;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use skep_api::{Object, ObjectKey, Pod, Time};
-use skep_state::{Refusal, State, StateEvent, Verb};
+use skep_state::{Change, Refusal, State, StateEvent, Verb};
 
-use crate::{
-    Context, Controller, Lease, Outages, Reconciled, Settings, Shared, Step, events, incidents, node,
-};
+use crate::{Context, Controller, Lease, Outages, Settings, Shared, Step, events, incidents, node};
 pub use draft::{Draft, Origin, WriteOutcome};
+pub use gate::{Gate, Refused};
 use queue::Queue;
 pub use queue::Work;
 use rebalancing::Rebalancing;
@@ -135,27 +137,24 @@ impl Manager {
     /// Computes the next batch of changes. Call it after [`Manager::follow`] with the same state, and again until the batch
     /// is empty and [`Manager::is_ready`] returns false.
     pub fn decide(&mut self, moment: &Moment<'_>) -> Draft {
-        self.decide_with(moment, &mut |_, _| {})
+        self.decide_with(moment, &mut gate::Open)
     }
 
     /// As [`Manager::decide`]; `gate` may change what the controllers want.
-    pub fn decide_with(
-        &mut self,
-        moment: &Moment<'_>,
-        gate: &mut dyn FnMut(&Work, &mut Reconciled),
-    ) -> Draft {
+    pub fn decide_with(&mut self, moment: &Moment<'_>, gate: &mut dyn Gate) -> Draft {
         let mut draft = Draft::default();
         self.compare_clocks(moment);
         self.reconcile(moment, &mut draft, gate);
         self.steps.begin(Step::whole(binding_events::COMPONENT));
         self.scheduling.fill(moment.settings.scoring);
-        let placed = self.scheduling.place(moment, &self.steps);
+        let placed = self.scheduling.place(moment, &self.steps, gate);
         for placement in placed.placements {
             draft.add_placement(placement);
         }
         draft.notes.extend(placed.notes);
         self.steps.begin(Step::whole(REBALANCER));
-        let (moves, move_notes) = self.rebalancing.decide(moment, self.scheduling.scheduler());
+        let (mut moves, move_notes) = self.rebalancing.decide(moment, self.scheduling.scheduler());
+        moves.retain(|change| !gate.takes(REBALANCER, change));
         draft.add_record(moves);
         draft.notes.extend(move_notes);
         self.steps.begin(Step::whole(ADMISSION));
@@ -197,6 +196,11 @@ impl Manager {
     /// Queues a key for the next pass.
     pub fn wake(&mut self, work: Work) {
         self.queue.wake(work);
+    }
+
+    /// Has the next pass write the reviewed changes for a pod that [`Gate::holds`], or record why they are refused.
+    pub fn release(&mut self, pod: &ObjectKey, reviewed: Result<Vec<Change>, Refused>) {
+        self.scheduling.held.release(pod, reviewed);
     }
 
     /// True if keys are queued for the next pass.
@@ -317,12 +321,7 @@ impl Manager {
         }
     }
 
-    fn reconcile(
-        &mut self,
-        moment: &Moment<'_>,
-        draft: &mut Draft,
-        gate: &mut dyn FnMut(&Work, &mut Reconciled),
-    ) {
+    fn reconcile(&mut self, moment: &Moment<'_>, draft: &mut Draft, gate: &mut dyn Gate) {
         let works = self.queue.take(moment.at, KEYS_MAX);
         // Controllers only read the lease of the node that they reconcile.
         let names: Vec<&str> = works.iter().map(|work| work.key.name.as_str()).collect();
@@ -352,7 +351,7 @@ impl Manager {
                 continue;
             }
             let mut wanted = controller.reconcile(&context, &work.key);
-            gate(&work, &mut wanted);
+            gate.pass(&**controller, &work, &mut wanted);
             if let Some(again_in) = wanted.again_in {
                 self.queue
                     .wake_at(work.clone(), moment.at + again_in.max(AGAIN_IN_LEAST));

@@ -4,17 +4,19 @@ use std::{collections::BTreeSet, time::Duration};
 
 use skep_api::{Kind, Node, NodeCondition, Object, ObjectKey, Pod, Time};
 use skep_scheduler::{Decision, Outcome, Scheduler, Scoring};
-use skep_state::{Change, State, StateEvent};
+use skep_state::{State, StateEvent};
 
 use super::{
-    Moment, Step,
+    Gate, Moment, Step,
     binding_events::{self, COMPONENT},
+    held::{Held, Reviewed},
+    placement::Placement,
     policies::Policies,
     scheduling_changes::{bind, evict, explain, unscheduled},
     steps::Steps,
     waiting::Waiting,
 };
-use crate::{EventNote, Settings, storage::Restriction};
+use crate::{EventNote, Refused, Settings, storage::Restriction};
 
 /// The most pods placed in one pass.
 const BATCH_MAX: usize = 1024;
@@ -22,18 +24,10 @@ const BATCH_MAX: usize = 1024;
 /// The shortest interval between retries of unschedulable pods.
 const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 
-/// The changes and events for one pod.
-pub(super) struct Placement {
-    pub pod: ObjectKey,
-    pub uid: String,
-    /// Changes of preempted pods; nobody waits for their result.
-    pub marks: Vec<Change>,
-    pub changes: Vec<Change>,
-    pub notes: Vec<EventNote>,
-}
+/// The pause after a review has refused the changes for a pod.
+const REFUSAL_PAUSE: Duration = Duration::from_secs(5);
 
 /// The changes and events for a batch of pods.
-#[derive(Default)]
 pub(super) struct Placed {
     pub placements: Vec<Placement>,
     /// Events about several pods.
@@ -50,6 +44,7 @@ pub(super) struct Scheduling {
     unschedulable: Waiting,
     retry_at: Option<Duration>,
     retried_at: Option<Duration>,
+    pub held: Held,
 }
 
 impl Scheduling {
@@ -113,10 +108,14 @@ impl Scheduling {
 
     /// Has the unschedulable pods tried again soon.
     pub(super) fn retry(&mut self, now: Duration) {
-        if !self.unschedulable.is_empty() && self.retry_at.is_none() {
+        if !self.unschedulable.is_empty() {
             let earliest = self.retried_at.map_or(now, |last| last + RETRY_INTERVAL);
-            self.retry_at = Some(earliest.max(now));
+            self.retry_by(earliest.max(now));
         }
+    }
+
+    fn retry_by(&mut self, at: Duration) {
+        self.retry_at = Some(self.retry_at.map_or(at, |planned| planned.min(at)));
     }
 
     fn follow_node(&mut self, event: &StateEvent) -> bool {
@@ -148,6 +147,10 @@ impl Scheduling {
             self.forget(&event.key);
             return frees;
         };
+        // It keeps its room.
+        if wants_node(pod) && self.held.defers(&event.key) {
+            return frees;
+        }
         match before {
             Some(before) => self.scheduler.pod_changed(before, pod),
             None => self.scheduler.pod(pod),
@@ -182,8 +185,63 @@ impl Scheduling {
         }
     }
 
-    /// Places pending pods.
-    pub(super) fn place(&mut self, moment: &Moment<'_>, steps: &Steps) -> Placed {
+    /// Places pending pods, and those whose review has ended.
+    pub(super) fn place(&mut self, moment: &Moment<'_>, steps: &Steps, gate: &mut dyn Gate) -> Placed {
+        let mut placements = Vec::new();
+        for placement in self.decide(moment, steps) {
+            if gate.holds(&placement.pod, &placement.changes) {
+                self.held.hold(placement);
+            } else {
+                placements.push(placement);
+            }
+        }
+        for reviewed in self.held.take_reviewed() {
+            placements.extend(self.after_review(moment, reviewed));
+        }
+        let bound = placements
+            .iter()
+            .filter_map(|one| Some((one.node.as_deref()?, moment.state.get::<Pod>(&one.pod)?)));
+        let notes = binding_events::bindings(&Vec::from_iter(bound.map(|(node, pod)| (pod, node))));
+        Placed { placements, notes }
+    }
+
+    fn after_review(&mut self, moment: &Moment<'_>, reviewed: Reviewed) -> Option<Placement> {
+        let Reviewed {
+            mut placement,
+            verdict,
+            is_due_again,
+        } = reviewed;
+        let pod = moment
+            .state
+            .get::<Pod>(&placement.pod)
+            .filter(|pod| wants_node(pod))?;
+        let priority = pod.spec.effective_priority();
+        if pod.metadata.uid != placement.uid {
+            self.scheduler.remove_pod(&placement.uid);
+            self.waiting.insert(placement.pod, priority);
+            return None;
+        }
+        match verdict {
+            Ok(changes) => placement.changes = changes,
+            Err(Refused(why)) => {
+                self.scheduler.remove_pod(&placement.uid);
+                self.retry_by(moment.at + REFUSAL_PAUSE);
+                placement.node = None;
+                placement.marks.clear();
+                (placement.changes, placement.notes) =
+                    unscheduled(pod, "SchedulerError", why, "", moment.wall);
+            }
+        }
+        if placement.node.is_none() {
+            self.unschedulable.insert(placement.pod.clone(), priority);
+            if is_due_again {
+                self.retry(moment.at);
+            }
+        }
+        Some(placement)
+    }
+
+    fn decide(&mut self, moment: &Moment<'_>, steps: &Steps) -> Vec<Placement> {
         let state = moment.state;
         let wall = moment.wall;
         let now = moment.at;
@@ -193,12 +251,13 @@ impl Scheduling {
             self.waiting.append(&mut self.unschedulable);
         }
         if self.waiting.is_empty() {
-            return Placed::default();
+            return Vec::new();
         }
         let keys: Vec<ObjectKey> = std::iter::from_fn(|| self.waiting.pop_first())
             .take(BATCH_MAX)
             .collect();
-        let pods = keys.iter().filter_map(|key| state.get::<Pod>(key));
+        let due = keys.iter().filter(|key| !self.held.defers(key));
+        let pods = due.filter_map(|key| state.get::<Pod>(key));
         let (set_aside, pods): (Vec<_>, Vec<_>) = pods
             .filter(|pod| wants_node(pod))
             .partition(|pod| steps.skips(COMPONENT, author(state, pod)));
@@ -217,17 +276,9 @@ impl Scheduling {
             }
         });
         steps.begin(Step::whole(COMPONENT));
-        let bound = batch
-            .iter()
-            .zip(&decisions)
-            .filter_map(|(one, decision)| match &decision.outcome {
-                Outcome::Bind { node } if !one.delays_binding() => Some((&*one.pod, node.as_str())),
-                _ => None,
-            });
-        let notes = binding_events::bindings(&bound.collect::<Vec<_>>());
         let decided = batch.iter().zip(decisions);
         placements.extend(decided.map(|(pod, decision)| self.carry_out(state, pod, decision, wall)));
-        Placed { placements, notes }
+        placements
     }
 
     /// The pods that their volumes allow to be scheduled together, and the explanations of those that they hold back. Of pods that
@@ -259,6 +310,7 @@ impl Scheduling {
                     held.push(Placement {
                         pod: pod.metadata.key(),
                         uid: pod.metadata.uid.clone(),
+                        node: None,
                         marks: Vec::new(),
                         changes,
                         notes,
@@ -278,6 +330,10 @@ impl Scheduling {
     ) -> Placement {
         let pod = &*restricted.pod;
         let mut evicted = Vec::new();
+        let node = match &decision.outcome {
+            Outcome::Bind { node } if !restricted.delays_binding() => Some(node.clone()),
+            _ => None,
+        };
         let (mut changes, mut notes) = match decision.outcome {
             Outcome::Bind { node } if restricted.delays_binding() => {
                 self.scheduler.remove_pod(&decision.uid);
@@ -327,6 +383,7 @@ impl Scheduling {
         Placement {
             pod: decision.key,
             uid: decision.uid,
+            node,
             marks,
             changes,
             notes,

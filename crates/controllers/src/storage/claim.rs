@@ -217,7 +217,8 @@ fn unbound(state: &State, claim: &PersistentVolumeClaim) -> Step {
         let node = candidates.selected_node().map(|node| node.metadata.name.as_str());
         let message = format!(
             "the provisioner {} of class {} has yet to create its volume: run it, or create one by hand",
-            class.provisioner, class.metadata.name
+            class.served_by(),
+            class.metadata.name
         );
         return external::request(claim, class, node).map_or(Step::Wait(EXTERNAL, message), Step::Write);
     }

@@ -11,6 +11,9 @@ const PROVISIONER: [&str; 2] = [
     "volume.beta.kubernetes.io/storage-provisioner",
 ];
 
+/// Annotation of a claim: the CSI driver that stands in for the provisioner of its class.
+const MIGRATED_TO: &str = "pv.kubernetes.io/migrated-to";
+
 /// Annotation of a volume: the provisioner that is to erase it.
 const PROVISIONED_BY: &str = "pv.kubernetes.io/provisioned-by";
 
@@ -35,7 +38,12 @@ pub(super) fn request(
     let mut annotated = claim.clone();
     annotated.spec.storage_class_name = Some(class.metadata.name.clone());
     let annotations = &mut annotated.metadata.annotations;
-    annotations.extend(PROVISIONER.map(|key| (key.to_owned(), class.provisioner.clone())));
+    annotations.extend(PROVISIONER.map(|key| (key.to_owned(), class.served_by().to_owned())));
+    annotations.extend(
+        class
+            .migrated_to()
+            .map(|driver| (MIGRATED_TO.to_owned(), driver.to_owned())),
+    );
     annotations.extend(node.map(|node| (well_known::SELECTED_NODE.to_owned(), node.to_owned())));
     (annotated != *claim).then(|| Change::update(annotated))
 }

@@ -13,7 +13,7 @@ use skep_api::{
 };
 use skep_state::{Change, State, StateEvent};
 
-use super::{provision::managed, transaction};
+use super::{new_volume::managed, transaction};
 use crate::{
     Context, Controller, EventNote, Reconciled, creation, event_note::reference, events, pods::versions,
 };

@@ -1,6 +1,6 @@
 //! Persistent storage: binds claims to volumes, has nodes provision them, and decides when data is erased.
 //!
-//! The data of skep's own drivers is erased in one way only: the transaction that removes the finalizer of a deleted claim or snapshot also sets its volume to
+//! The data of skep's own drivers is erased in one way only: the transaction that removes the finalizer of a deleted claim, snapshot or content also sets its volume to
 //! `Erasing`. An object that disappears in any other way leaves the data where it is.
 
 mod attributes_class;
@@ -12,12 +12,14 @@ mod disk_space;
 mod ephemeral;
 mod external;
 mod image_volumes;
+mod new_volume;
 mod peers;
 mod placement;
 mod provision;
 mod replicas;
 mod snapshot;
 mod snapshot_volume;
+mod snapshotter;
 mod volume;
 
 use skep_api::{Node, Resource};
@@ -34,6 +36,7 @@ pub(crate) use self::{
     placement::Restriction,
     replicas::ReplicaController,
     snapshot::SnapshotController,
+    snapshotter::Snapshotter,
     volume::VolumeController,
 };
 

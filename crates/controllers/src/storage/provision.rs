@@ -1,15 +1,18 @@
 //! New volumes: whether a class can provision one for a claim, on which nodes, and the object for it.
 
-use skep_admission::{plugins::claim::class_of, well_known::VOLUME_PROTECTION};
+use skep_admission::plugins::claim::class_of;
 use skep_api::{
-    CsiVolumeSource, Kind, Node, NodeSelector, ObjectKey, ObjectMeta, PersistentVolume,
-    PersistentVolumeClaim, PersistentVolumeSpec, PersistentVolumeStatus, ReclaimPolicy, STORAGE,
-    StorageClass, StorageDriver, VolumeDataSource, VolumeMode, VolumeNodeAffinity, VolumePhase,
-    VolumeReplication, VolumeSnapshot, format::NODE_DATA_SINCE, stack::DOCKER_VOLUME, well_known,
+    CsiVolumeSource, Kind, Node, ObjectKey, PersistentVolume, PersistentVolumeClaim, PersistentVolumeSpec,
+    ReclaimPolicy, STORAGE, StorageClass, StorageDriver, VolumeDataSource, VolumeMode, VolumeReplication,
+    VolumeSnapshot, format::NODE_DATA_SINCE, stack::DOCKER_VOLUME, well_known,
 };
 use skep_state::State;
 
-use super::{csi, disk_space, snapshot_volume};
+use super::{
+    csi, disk_space,
+    new_volume::{managed, pinned},
+    snapshot_volume,
+};
 
 const LACKS_DRBD: &str = "lacks DRBD 8.4: install drbd-utils, and a kernel with the module drbd";
 
@@ -198,13 +201,6 @@ fn check_replicable(state: &State, class: &StorageClass) -> Result<(), String> {
     )
 }
 
-/// The node affinity of a volume on one node.
-pub(super) fn pinned(node: &str) -> VolumeNodeAffinity {
-    VolumeNodeAffinity {
-        required: NodeSelector::of_names(vec![node.to_owned()]),
-    }
-}
-
 /// # Errors
 /// If the class provisions no volumes for the node.
 pub(super) fn check_topology(class: &StorageClass, node: &Node) -> Result<(), String> {
@@ -215,32 +211,6 @@ pub(super) fn check_topology(class: &StorageClass, node: &Node) -> Result<(), St
         "node {} is outside the allowedTopologies of class {}",
         node.metadata.name, class.metadata.name
     ))
-}
-
-/// A new volume that a node manages.
-pub(super) fn managed(
-    name: String,
-    spec: PersistentVolumeSpec,
-    node: &str,
-    source: Option<&PersistentVolume>,
-) -> PersistentVolume {
-    let mut metadata = ObjectMeta {
-        name,
-        finalizers: vec![VOLUME_PROTECTION.to_owned()],
-        ..ObjectMeta::default()
-    };
-    let annotations = &mut metadata.annotations;
-    annotations.insert(well_known::VOLUME_NODE.to_owned(), node.to_owned());
-    annotations.extend(source.map(|source| (well_known::COPY_OF.to_owned(), source.metadata.name.clone())));
-    let status = PersistentVolumeStatus {
-        phase: VolumePhase::Bound,
-        ..PersistentVolumeStatus::default()
-    };
-    PersistentVolume {
-        metadata,
-        spec,
-        status,
-    }
 }
 
 /// True if the volume starts with data, which no existing volume has.
@@ -296,7 +266,7 @@ fn source<'a>(
             .get::<VolumeSnapshot>(&key)
             .filter(|found| !found.metadata.is_deleting());
         let found = found.ok_or_else(|| format!("there is no snapshot {name}"))?;
-        if csi::snapshot::content_of(state, found).is_some() {
+        if csi::snapshot::content_of(state, found).is_some_and(|content| !csi::snapshot::is_own(content)) {
             return Err(format!(
                 "snapshot {name} is at a CSI driver: name a class of that driver"
             ));

@@ -1,15 +1,16 @@
-//! Snapshots: each is a volume that starts as a copy of another one, and belongs to the snapshot in place of a claim.
-//! Snapshots of CSI drivers are left to [`csi::snapshot`].
+//! Binds each VolumeSnapshot to a VolumeSnapshotContent, as snapshot-controller does. A CSI driver's snapshotter carries the
+//! content out, or for skep's own volumes the `snapshotter`.
 
 use skep_api::{
-    Kind, ObjectKey, PersistentVolume, ReclaimPolicy, Resource, STORAGE, StorageDriver, Time, VolumeSnapshot,
-    VolumeSnapshotClass, VolumeSnapshotError, VolumeSnapshotStatus,
+    Counterpart, Kind, ObjectKey, PersistentVolume, ReclaimPolicy, Resource, Time, VolumeSnapshot,
+    VolumeSnapshotClass, VolumeSnapshotError, VolumeSnapshotStatus, format::COUNTERPARTS_SINCE,
 };
-use skep_state::{Change, State, StateEvent};
+use skep_state::{Change, Handover, State, StateEvent};
 
 use super::{
-    csi, has_finalizer, provision,
-    snapshot_volume::{PROTECTION, volume_name, volume_of},
+    csi::{self, snapshot::PROTECTION},
+    has_finalizer, provision,
+    snapshot_volume::{self, own_volume_of},
     transaction, volume, with_finalizer, without_finalizer,
 };
 use crate::{
@@ -41,6 +42,9 @@ impl Controller for SnapshotController {
                 .filter(|(kind, _)| *kind == Kind::VolumeSnapshot)
                 .map(|(_, key)| key)
                 .collect();
+        }
+        if Handover::concerns(event) {
+            return self.all(state);
         }
         let namespace = match event.kind {
             Kind::VolumeSnapshot => return vec![(*event.key).clone()],
@@ -74,8 +78,16 @@ impl Controller for SnapshotController {
 }
 
 fn next(ctx: &Context<'_>, snapshot: &VolumeSnapshot) -> Option<Change> {
-    let volume = volume_of(ctx.state, snapshot);
+    let volume = own_volume_of(ctx.state, snapshot);
     let content = csi::snapshot::content_of(ctx.state, snapshot);
+    if let Some(volume) = volume.filter(|_| content.is_none() && !snapshot.metadata.is_deleting())
+        && let Some(change) = describe_older(ctx.state, snapshot, volume)
+    {
+        return Some(change);
+    }
+    if ctx.state.is_handed_over(Counterpart::SnapshotController) {
+        return None;
+    }
     if snapshot.metadata.is_deleting() {
         if let Some(content) = content {
             return csi::snapshot::delete(snapshot, content);
@@ -88,12 +100,12 @@ fn next(ctx: &Context<'_>, snapshot: &VolumeSnapshot) -> Option<Change> {
     }
     let failed = |message| VolumeSnapshotStatus {
         ready_to_use: false,
-        error: Some(VolumeSnapshotError { message }),
+        error: Some(VolumeSnapshotError { message, time: None }),
         ..snapshot.status.clone()
     };
     let status = match (volume, content) {
-        (Some(volume), _) => status(snapshot, volume, ctx.now),
         (_, Some(content)) => csi::snapshot::status(content),
+        (Some(volume), _) => status(snapshot, volume, ctx.now),
         _ if snapshot.status.creation_time.is_some() => {
             failed("the volume or content with its data was removed".to_owned())
         }
@@ -120,8 +132,24 @@ fn status(snapshot: &VolumeSnapshot, volume: &PersistentVolume, now: Time) -> Vo
             .creation_time
             .or(volume.is_usable().then(|| now.whole_secs())),
         restore_size: Some(volume.size()),
-        error: (!message.is_empty()).then_some(VolumeSnapshotError { message }),
+        error: (!message.is_empty()).then_some(VolumeSnapshotError { message, time: None }),
+        ..VolumeSnapshotStatus::default()
     }
+}
+
+/// The content for a snapshot that an earlier format has taken without one.
+fn describe_older(state: &State, snapshot: &VolumeSnapshot, volume: &PersistentVolume) -> Option<Change> {
+    let handle = &volume.metadata.name;
+    let source = volume
+        .metadata
+        .annotations
+        .get(skep_api::well_known::COPY_OF)
+        .unwrap_or(handle);
+    let policy = volume.spec.persistent_volume_reclaim_policy;
+    let status = snapshot_volume::content_status(volume, snapshot.status.creation_time);
+    let is_free = state.format() >= COUNTERPARTS_SINCE && csi::snapshot::named(state, snapshot).is_none();
+    let content = csi::snapshot::own_content(state, snapshot, (source, policy), Some(status));
+    content.filter(|_| is_free).map(Change::create)
 }
 
 fn take(state: &State, snapshot: &VolumeSnapshot) -> Result<Change, String> {
@@ -137,26 +165,13 @@ fn take(state: &State, snapshot: &VolumeSnapshot) -> Result<Change, String> {
         return csi::snapshot::take(state, snapshot, volume);
     }
     let source = provision::copyable(state, &claim)?;
-    let name = volume_name(snapshot);
-    let mut spec = source.spec.clone();
-    spec.claim_ref = Some(reference(Kind::VolumeSnapshot, &snapshot.metadata));
-    spec.capacity.insert(STORAGE.to_owned(), source.provided_size());
-    spec.persistent_volume_reclaim_policy = deletion_policy(state, snapshot)?;
-    // A plain directory takes only the room of the files.
-    spec.mount_options.clear();
-    let node = source.home().unwrap_or_default();
-    let csi = spec.csi.get_or_insert_default();
-    if source.replication().is_some() {
-        StorageDriver::Local.name().clone_into(&mut csi.driver);
-        csi.volume_attributes.remove(StorageDriver::REBUILD_AFTER);
-        spec.node_affinity = Some(provision::pinned(node));
-    }
-    csi.volume_handle.clone_from(&name);
-    csi.volume_attributes
-        .insert("limit".to_owned(), "none".to_owned());
-    let volume = provision::managed(name, spec, node, Some(source));
+    let policy = deletion_policy(state, snapshot)?;
+    let content = csi::snapshot::own_content(state, snapshot, (&source.metadata.name, policy), None);
+    let holder = reference(Kind::VolumeSnapshot, &snapshot.metadata);
+    let created = content.filter(|_| state.format() >= COUNTERPARTS_SINCE);
+    let created = created.unwrap_or_else(|| snapshot_volume::copy_of(source, holder, policy).into());
     Ok(transaction([
-        Change::create(volume),
+        Change::create(created),
         Change::update(with_finalizer(snapshot, PROTECTION)),
     ]))
 }

@@ -51,7 +51,9 @@ impl Controller for VolumeController {
                     .collect()
             }
             (_, Some(Object::VolumeSnapshot(one))) => {
-                vec![ObjectKey::cluster(snapshot_volume::volume_name(one))]
+                vec![ObjectKey::cluster(snapshot_volume::volume_name(
+                    &one.metadata.uid,
+                ))]
             }
             _ if is_node_change(event) => state.volumes_on(&event.key.name).map(Resource::key).collect(),
             _ => Vec::new(),

@@ -50,7 +50,7 @@ fn with_issuer(manifests: &str) -> Sim {
     let mut sim = cluster(&format!("{manifests}\n---{CA}"));
     let now = sim.now;
     sim.status::<ClusterIssuer>("ca", |ca| {
-        ca.status = issuer_status(&ca.status, Ok("it signs"), now);
+        ca.status = issuer_status(AnyIssuer::Cluster(ca), Ok("it signs"), now);
     });
     sim
 }
@@ -244,7 +244,7 @@ fn a_blocked_certificate_reports_the_remedy() {
     blocked(
         &WEB.replace("dnsNames", "subject: {organizations: [a, b]}, dnsNames"),
         &expect![
-            "NotSupported: skep writes one value of spec.subject.organizations into a certificate: remove the others"
+            "NotSupported: spec.subject.organizations[1] is not implemented by skep: install cert-manager, or remove it"
         ],
     );
 }
@@ -477,4 +477,74 @@ fn a_cluster_issuers_secret_may_be_where_cert_manager_has_it() {
     assert_eq!(key(&sim), ObjectKey::new("kube-system", "ca"));
     sim.create(skep_test_kit::secret("ca").namespace("cert-manager"));
     assert_eq!(key(&sim), ObjectKey::new("cert-manager", "ca"));
+}
+
+#[test]
+fn a_key_that_is_never_to_change_is_not_replaced_for_another_type() {
+    let mut sim = with_issuer(&WEB.replace(
+        "dnsNames",
+        "privateKey: {rotationPolicy: Never, algorithm: RSA}, dnsNames",
+    ));
+    let present = content(sim.now);
+    issue(&mut sim, &present);
+    let step = next_step(&mut sim, Some(Ok(&present)));
+    assert!(
+        matches!(
+            step,
+            Step::Blocked {
+                reason: "CannotRegenerateKey",
+                ..
+            }
+        ),
+        "{step:?}"
+    );
+    let web = sim.get::<Certificate>("web");
+    assert!(
+        web.status
+            .conditions
+            .iter()
+            .all(|one| one.observed_generation == web.metadata.generation)
+    );
+}
+
+#[test]
+fn the_type_of_a_key_is_stated_for_cert_manager_without_a_new_certificate() {
+    let mut sim = with_issuer(WEB);
+    let present = content(sim.now);
+    issue(&mut sim, &present);
+    let stated = |sim: &Sim| skep_controllers::certificates::state_key(&sim.state, &sim.get("web"), &present);
+    assert_eq!(stated(&sim), None);
+    sim.create(crate::sim::manifest(
+        "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: certificates.cert-manager.io},
+        spec: {group: cert-manager.io, scope: Namespaced, names: {kind: Certificate, plural: certificates},
+        versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}}",
+    ));
+    let change = stated(&sim).unwrap();
+    sim.propose(change).unwrap();
+    let key = sim.get::<Certificate>("web").spec.private_key.unwrap();
+    assert_eq!(
+        (key.algorithm, stated(&sim)),
+        (Some(PrivateKeyAlgorithm::ECDSA), None)
+    );
+    assert!(matches!(next_step(&mut sim, Some(Ok(&present))), Step::Keep(_)));
+}
+
+#[test]
+fn a_certificate_with_a_field_that_needs_cert_manager_is_not_issued_without_it() {
+    let constrained = WEB.replace(
+        "dnsNames",
+        "isCA: true, nameConstraints: {permitted: {dnsDomains: [a.com]}}, dnsNames",
+    );
+    blocked(
+        &constrained,
+        &expect![
+            "NotSupported: spec.nameConstraints is not implemented by skep: install cert-manager, or remove it"
+        ],
+    );
+    blocked(
+        &WEB.replace("kind: ClusterIssuer", "kind: StepIssuer, group: step.example.com"),
+        &expect![
+            "NotSupported: spec.issuerRef.group is not implemented by skep: install cert-manager, or remove it"
+        ],
+    );
 }

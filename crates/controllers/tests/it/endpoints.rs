@@ -287,3 +287,24 @@ fn a_service_without_endpoints_keeps_one_empty_slice() {
     sim.advance(60);
     assert_eq!(only(&sim), empty);
 }
+
+#[test]
+fn a_slice_that_is_restored_without_its_owner_is_deleted_unless_it_is_another_programs() {
+    let mut sim = Sim::new();
+    for (name, manager) in [
+        ("restored", "endpointslice-controller.k8s.io"),
+        ("foreign", "mesh.example.com"),
+    ] {
+        sim.create(crate::sim::manifest(&format!(
+            "{{apiVersion: discovery.k8s.io/v1, kind: EndpointSlice, addressType: IPv4, endpoints: [{{addresses: [10.9.9.9]}}],
+            metadata: {{name: {name}, labels: {{kubernetes.io/service-name: web, endpointslice.kubernetes.io/managed-by: {manager}}}}}}}"
+        )));
+    }
+    sim.settle();
+    sim.create(crate::sim::manifest("{apiVersion: v1, kind: Service, metadata: {name: web}, spec: {selector: {app: web}, ports: [{port: 80}]}}"));
+    sim.settle();
+    assert_eq!(
+        ["restored", "foreign"].map(|name| sim.find::<EndpointSlice>(name).is_some()),
+        [false, true]
+    );
+}

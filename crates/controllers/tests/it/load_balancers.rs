@@ -392,27 +392,41 @@ fn the_class_of_ingress_nginx_is_left_to_its_own_chart() {
 
 #[test]
 fn load_balancers_are_left_to_metallb_while_it_is_installed() {
-    let mut sim = cluster();
+    let mut sim = crate::counterparts::site();
     let addresses = |sim: &Sim| sim.get::<Service>("web").status.load_balancer.ingress.len();
     sim.create(balanced("web", 80));
-    sim.create(crate::sim::manifest(
-        "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: ipaddresspools.metallb.io},
-        spec: {group: metallb.io, scope: Namespaced, names: {kind: IPAddressPool, plural: ipaddresspools},
-        versions: [{name: v1beta1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}}",
-    ));
-    sim.settle();
-    assert_eq!(addresses(&sim), 3, "its definitions alone change nothing");
-    let mut controller = skep_test_kit::deployment("metallb", 1).build();
-    controller
-        .spec
-        .template
-        .metadata
-        .labels
-        .insert("component".into(), "controller".into());
-    sim.create(controller);
-    sim.settle();
+    crate::counterparts::install(&mut sim, skep_api::Counterpart::MetalLb);
     assert_eq!(addresses(&sim), 0);
     sim.delete::<skep_api::Deployment>("metallb", Propagation::Background);
     sim.settle();
     assert_eq!(addresses(&sim), 3);
+}
+
+#[test]
+fn an_address_of_a_pool_stays_when_metallb_comes_and_goes() {
+    let mut sim = crate::counterparts::site();
+    let address = |sim: &Sim| {
+        sim.get::<Service>("web").status.load_balancer.ingress[0]
+            .ip
+            .clone()
+    };
+    sim.create(pool("office", &["192.168.1.8-192.168.1.12"]));
+    for name in ["first", "web"] {
+        sim.create(balanced(name, 80));
+        sim.settle();
+    }
+    sim.delete::<Service>("first", Propagation::Background);
+    crate::counterparts::install(&mut sim, skep_api::Counterpart::MetalLb);
+    assert_eq!(address(&sim), "192.168.1.9");
+    sim.edit::<Service>("web", |web| {
+        let mark = "metallb.io/ip-allocated-from-pool".to_owned();
+        web.metadata.annotations.insert(mark, "office".to_owned());
+    });
+    sim.delete::<skep_api::Deployment>("metallb", Propagation::Background);
+    sim.settle();
+    assert_eq!(address(&sim), "192.168.1.9");
+    assert_eq!(
+        sim.get::<Service>("web").exposure(),
+        Some(skep_api::Exposure::Pool)
+    );
 }

@@ -12,6 +12,7 @@ mod broken_routes;
 mod certificates;
 mod clocks;
 mod collectors;
+mod counterparts;
 mod cron_jobs;
 mod daemon_sets;
 mod endpoints;

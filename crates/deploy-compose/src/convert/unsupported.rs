@@ -25,7 +25,7 @@ const SERVICE: &[Rule] = &[
     (
         "runtime",
         Warning,
-        "the engine's default runtime is used; ask for GPUs with `gpus`",
+        "the engine's default runtime is used, and NVIDIA_VISIBLE_DEVICES gives no GPU: ask for one with `gpus: all`",
     ),
     (
         "cpu_count cpu_percent cpu_shares cpu_quota cpu_period cpuset cpu_rt_period cpu_rt_runtime",

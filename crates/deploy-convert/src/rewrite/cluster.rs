@@ -198,6 +198,7 @@ fn unsupported(catalog: &Catalog, object: &Value) -> Vec<FieldError> {
     }
     let mut judged = object.clone();
     json::take(&mut judged, "sops");
+    skep_api::autoscaler_v1::upgrade(&mut judged);
     let mut errors = admit::decode_in(catalog, judged, None, Validation::Strict)
         .err()
         .unwrap_or_default();

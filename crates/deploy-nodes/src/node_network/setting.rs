@@ -57,13 +57,13 @@ pub(super) async fn check_since(ctx: &Context, nodes: &[Node], since: (u32, u32)
     let members = client.list(ListMembersRequest {}).await?.into_inner().members;
     let servers = members
         .iter()
-        .map(|member| ("server", &member.name, &member.version));
+        .map(|member| ("server", &member.name, member.version.clone()));
     let nodes = nodes.iter().filter(|node| is_awaited(node));
     let nodes = nodes.map(|node| {
         (
             "node",
             &node.metadata.name,
-            &node.status.node_info.kubelet_version,
+            skep_api::kubernetes::release_of(&node.status.node_info.kubelet_version),
         )
     });
     for (role, name, version) in servers.chain(nodes) {

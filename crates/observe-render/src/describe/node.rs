@@ -133,7 +133,11 @@ fn system_info(page: &mut Page, node: &Node) {
         page.field(1, "Starts Containers With", engine.to_string());
         page.field_if(1, "Hints", engine.hints.join("; "));
     }
-    page.field(1, "Agent Version", &info.kubelet_version);
+    page.field(
+        1,
+        "Agent Version",
+        skep_api::kubernetes::release_of(&info.kubelet_version),
+    );
 }
 
 /// Describes which pods the node's taints evict, and why others stay.

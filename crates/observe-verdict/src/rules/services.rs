@@ -4,7 +4,7 @@ use skep_api::{
     APIService, Application, DeliveryState, Exposure, Kind, Object, ObjectKey, Resource, Service,
     TelemetryExport, WebhookFailurePolicy,
 };
-use skep_controllers::{BrokenRoute, broken_routes, ready_pods, stale_secrets, unserved};
+use skep_controllers::{BrokenRoute, absent_programs, broken_routes, ready_pods, stale_secrets, unserved};
 use skep_state::State;
 
 use super::{Findings, describe, failing};
@@ -24,6 +24,15 @@ pub(super) fn judge(findings: &mut Findings, state: &State) {
             describe(kind.singular(), &key),
         );
         findings.add(Code::NotServed, Subject::Object(kind, key), problem, remedy);
+    }
+    for absent in absent_programs(state) {
+        let finding = findings.add(
+            Code::ProgramAbsent,
+            Subject::Cluster,
+            absent.problem,
+            absent.remedy,
+        );
+        finding.of_part(absent.program.name());
     }
     // The reason is left to the object, which fewer users may read.
     for object in stale_secrets(state) {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use serde_json::json;
+use serde_json::{Value, json};
 use skep_api::{CustomObject, ObjectKey, Time, duration, secret_operators::OperatorKind};
 use skep_state::{Change, State};
 
@@ -79,9 +79,20 @@ impl<'a> External<'a> {
 
     pub(super) async fn plan(&self, sources: &Sources, now: Time) -> Plan {
         let wanted = self.new_record(now);
+        // A definition that is installed later may add defaults, so a record names the spec without them.
+        let stated = self.spec_hash(|_| {});
+        let current = |record: Record| Record {
+            spec: if record.spec == stated {
+                wanted.spec.clone()
+            } else {
+                record.spec
+            },
+            ..record
+        };
         if let Some(record) = self
             .target
             .record()
+            .map(current)
             .filter(|record| !self.is_due(record, &wanted, now))
             && let Some(data) = self.target.values(&record.keys)
         {
@@ -96,17 +107,23 @@ impl<'a> External<'a> {
                 ),
             };
         }
+        // An adopted password is some way into its interval, which the next turn finds out.
+        let is_adopted = wanted.generated_at.is_some() && self.target.is_being_adopted();
         Plan {
             change: self.refresh(sources, wanted).await,
-            again_in: self.interval,
+            again_in: self
+                .interval
+                .map(|interval| if is_adopted { INTERVAL_MIN } else { interval }),
         }
     }
 
-    async fn refresh(&self, sources: &Sources, wanted: Record) -> Result<Option<Change>, String> {
+    async fn refresh(&self, sources: &Sources, mut wanted: Record) -> Result<Option<Change>, String> {
         let mut content = self.content(sources).await?;
         // The password in a Secret that is taken over is in use.
         if wanted.generated_at.is_some() && self.target.is_being_adopted() {
             content.data = self.target.values(content.data.keys()).unwrap_or(content.data);
+            let refreshed = self.target.writer.text("status.refreshTime").parse().ok();
+            wanted.generated_at = refreshed.or(wanted.generated_at);
         }
         if let Some(live) = self.target.live() {
             check_not_emptied(live, &content.data).map_err(|error| error.to_string())?;
@@ -114,7 +131,7 @@ impl<'a> External<'a> {
         self.target.change(content, wanted)
     }
 
-    fn new_record(&self, now: Time) -> Record {
+    fn spec_hash(&self, normalize: fn(&mut Value)) -> String {
         let object = self.target.writer;
         let mut fields = json!(
             [
@@ -125,13 +142,19 @@ impl<'a> External<'a> {
             ]
             .map(|path| object.field(path))
         );
+        normalize(&mut fields);
         fields.sort_all_objects();
+        format!("{:.16}", hex::sha256(fields.to_string().as_bytes()))
+    }
+
+    fn new_record(&self, now: Time) -> Record {
+        let object = self.target.writer;
         let generates = self
             .entries
             .iter()
             .any(|entry| matches!(entry.origin, Origin::Generator(_)));
         Record {
-            spec: format!("{:.16}", hex::sha256(fields.to_string().as_bytes())),
+            spec: self.spec_hash(drop_defaults),
             request: REQUESTS
                 .iter()
                 .filter_map(|name| object.metadata.annotations.get(name).cloned())
@@ -196,6 +219,31 @@ impl<'a> External<'a> {
         let key = ObjectKey::new(&self.target.writer.metadata.namespace, name);
         let generator = referenced(self.target.state, OperatorKind::Password.kind(), &key)?;
         Ok(Password::parse(generator)?.generate())
+    }
+}
+
+/// Removes the fields that have the defaults of the operator's definition.
+fn drop_defaults(value: &mut Value) {
+    const DEFAULTS: [(&str, &str); 9] = [
+        ("apiVersion", "generators.external-secrets.io/v1alpha1"),
+        ("conversionStrategy", "Default"),
+        ("decodingStrategy", "None"),
+        ("engineVersion", "v2"),
+        ("mergePolicy", "Replace"),
+        ("metadataPolicy", "None"),
+        ("nullBytePolicy", "Ignore"),
+        ("target", "Data"),
+        ("templateAs", "Values"),
+    ];
+    match value {
+        Value::Object(fields) => {
+            fields.retain(|name, value| {
+                !DEFAULTS.contains(&(name.as_str(), value.as_str().unwrap_or_default()))
+            });
+            fields.values_mut().for_each(drop_defaults);
+        }
+        Value::Array(items) => items.iter_mut().for_each(drop_defaults),
+        _ => {}
     }
 }
 

@@ -1,4 +1,4 @@
-//! Acts on the manifests of External Secrets Operator and Sealed Secrets, while those projects are not installed.
+//! Acts on the manifests of External Secrets Operator and Sealed Secrets, until those projects' programs run.
 //!
 //! An object with a field that skep does not implement writes nothing, and its condition names the field.
 
@@ -6,6 +6,7 @@ mod content;
 mod entry;
 mod external;
 mod field;
+mod hashes;
 mod password;
 mod reads;
 mod sealed;
@@ -16,7 +17,9 @@ pub(crate) mod wakes;
 
 use std::time::Duration;
 
-use skep_api::{CustomObject, Kind, Object, ObjectKey, Time, secret_operators::OperatorKind};
+use skep_api::{
+    CustomObject, Kind, Object, ObjectKey, Secret, Time, marks::SYNCED_BY, secret_operators::OperatorKind,
+};
 use skep_state::{Change, State};
 use tokio::task::spawn_blocking;
 
@@ -68,7 +71,7 @@ pub async fn plan(
 /// Warnings for the author of an object. Nothing is refused, since the real operator may be installed next.
 pub fn warnings(state: &State, object: &CustomObject) -> Vec<String> {
     let mut warnings = Vec::new();
-    let problem = match OperatorKind::served(state.catalog(), object.kind) {
+    let problem = match state.served_operator_kind(object.kind) {
         None => None,
         Some(OperatorKind::ExternalSecret) => {
             if !["", "Retain"].contains(&object.text("spec.target.deletionPolicy").as_str()) {
@@ -96,10 +99,25 @@ async fn unseal(state: State, object: CustomObject) -> Result<Option<Change>, St
     opened.map_err(|error| error.to_string())?
 }
 
-/// A store or a generator. Under an installed definition, admission has not checked the rights of its author.
+/// Takes skep's record off the Secret of an object that the real program serves. It would be out of date when skep takes over again.
+pub fn withdraw(state: &State, writer: &CustomObject) -> Option<Change> {
+    let writes = matches!(
+        OperatorKind::of(writer.kind)?,
+        OperatorKind::ExternalSecret | OperatorKind::SealedSecret
+    );
+    let mut secret = state
+        .get::<Secret>(&target_key(writer))
+        .filter(|_| writes)?
+        .clone();
+    secret.metadata.annotations.remove(SYNCED_BY)?;
+    Some(Change::update(secret))
+}
+
+/// A store or a generator.
 fn referenced<'a>(state: &'a State, kind: Kind, key: &ObjectKey) -> Result<&'a CustomObject, &'static str> {
-    OperatorKind::served(state.catalog(), kind)
-        .ok_or("is left to the operator, whose CustomResourceDefinition is installed")?;
+    state
+        .served_operator_kind(kind)
+        .ok_or("is left to the operator, which has taken over")?;
     state
         .object(kind, key)
         .and_then(|object| as_custom(object))
@@ -108,7 +126,7 @@ fn referenced<'a>(state: &'a State, kind: Kind, key: &ObjectKey) -> Result<&'a C
 
 /// The objects of a kind that skep acts on.
 fn objects<'a>(state: &'a State, kind: OperatorKind, namespace: Option<&'a str>) -> Vec<&'a CustomObject> {
-    if OperatorKind::served(state.catalog(), kind.kind()).is_none() {
+    if state.served_operator_kind(kind.kind()).is_none() {
         return Vec::new();
     }
     state

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use skep_api::{CustomObject, Time, secret_operators::OperatorKind};
 
-use super::target_key;
+use super::{hashes, target_key};
 
 const MESSAGE_CHARS_MAX: usize = 1000;
 
@@ -30,6 +30,10 @@ pub fn report(
     if kind == OperatorKind::ExternalSecret && (outcome.is_ok() || kept.is_some()) {
         status["refreshTime"] = kept.unwrap_or_else(|| json!(now.whole_secs()));
         status["binding"] = json!({"name": target_key(object).name});
+        status["syncedResourceVersion"] = match outcome {
+            Ok(_) => hashes::of_version(&object.metadata).into(),
+            Err(_) => old["syncedResourceVersion"].as_str().unwrap_or_default().into(),
+        };
     }
     object.fields.insert("status".to_owned(), status);
     now.since(since)

@@ -6,8 +6,8 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use http::Uri;
 use serde::Deserialize as _;
 use skep_api::{
-    ConfigMap, CredentialReference, CustomObject, Kind, LabelSelector, ObjectKey, ObjectMeta, names,
-    secret_operators::AWS_ENDPOINT,
+    ConfigMap, CredentialReference, CustomObject, Kind, LabelSelector, ObjectKey, ObjectMeta,
+    marks::UNREVIEWED, names, secret_operators::AWS_ENDPOINT,
 };
 use skep_state::State;
 
@@ -57,6 +57,11 @@ impl<'a> Store<'a> {
         store: &'a CustomObject,
         namespace: &'a str,
     ) -> Result<Self, String> {
+        if store.metadata.annotations.contains_key(UNREVIEWED) {
+            return Err(format!(
+                "it was written for the real operator, and the servers would now connect to its provider: an administrator allows that by removing its annotation {UNREVIEWED}"
+            ));
+        }
         let spec = Field::spec(store).only("provider conditions refreshInterval retrySettings")?;
         let reader = Reader {
             state,

@@ -8,19 +8,18 @@ use skep_access::is_cluster_key;
 use skep_api::marks::SYNCED_BY;
 use skep_api::{
     CustomObject, OPAQUE_SECRET, Object, ObjectKey, OwnerReference, Secret, SecretTemplate, Time,
-    merge::LAST_APPLIED, validate,
+    merge::LAST_APPLIED, secret_operators::OperatorKind, validate,
 };
 use skep_state::{Change, State};
 
-use super::{target_key, writers_of};
+use super::{
+    hashes::{self, DATA_HASH, MANAGED},
+    target_key, writers_of,
+};
 use crate::{Data, TargetError, target::ADOPT};
 
 /// The labels and annotations with which a Secret is handed over.
-const HANDED_OVER: [&str; 3] = [
-    ADOPT,
-    "reconcile.external-secrets.io/managed",
-    "sealedsecrets.bitnami.com/managed",
-];
+const HANDED_OVER: [&str; 3] = [ADOPT, MANAGED, "sealedsecrets.bitnami.com/managed"];
 
 pub(super) struct Target<'a> {
     pub state: &'a State,
@@ -71,7 +70,7 @@ impl<'a> Target<'a> {
         self.records().remove(&id(self.writer))
     }
 
-    /// True until the first write after a handover. A Secret that comes back from the real operator has an outdated record.
+    /// True until the first write after a handover.
     pub(super) fn is_being_adopted(&self) -> bool {
         let is_requested = self
             .live()
@@ -104,6 +103,14 @@ impl<'a> Target<'a> {
         self.check_sharing(&records, &record)?;
         let mut wanted = self.with_data(&content.data);
         self.set_metadata(&mut wanted, content.template, !records.is_empty());
+        if self.writer.kind == OperatorKind::ExternalSecret.kind() {
+            let hash = hashes::of_data(&wanted);
+            wanted
+                .metadata
+                .labels
+                .insert(MANAGED.to_owned(), "true".to_owned());
+            wanted.metadata.annotations.insert(DATA_HASH.to_owned(), hash);
+        }
         records.insert(id(self.writer), record);
         wanted
             .metadata
@@ -147,7 +154,13 @@ impl<'a> Target<'a> {
             {
                 Err(TargetError::Owned(owner.kind.clone(), owner.name.clone()))
             }
-            _ if self.merges() || self.is_handed_over() || self.record().is_some() => Ok(()),
+            _ if self.merges() || self.record().is_some() => Ok(()),
+            // skep sets the operator's label too, on Secrets that it only merges into.
+            _ if self.is_handed_over()
+                && (self.records().is_empty() || live.metadata.annotations.contains_key(ADOPT)) =>
+            {
+                Ok(())
+            }
             _ => Err(TargetError::Exists(live.metadata.name.clone())),
         }
     }

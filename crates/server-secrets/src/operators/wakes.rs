@@ -7,20 +7,22 @@ use skep_api::{
 };
 use skep_state::State;
 
-use super::{objects, referenced};
+use super::{as_custom, objects, referenced};
 use crate::KeyRing;
 
+/// Also those that the real program serves, from whose Secrets skep withdraws.
 pub(crate) fn all(state: &State) -> Vec<&CustomObject> {
     [SecretStore, ClusterSecretStore, ExternalSecret, SealedSecret]
         .into_iter()
-        .flat_map(|kind| objects(state, kind, None))
+        .flat_map(|kind| state.objects(kind.kind(), None))
+        .filter_map(|object| as_custom(object))
         .collect()
 }
 
 /// The objects that depend on an edited one, apart from the writers of a Secret.
 pub(crate) fn by_edit<'a>(state: &'a State, kind: Kind, key: &'a ObjectKey) -> Vec<&'a CustomObject> {
     let itself = referenced(state, kind, key).into_iter();
-    match (kind, OperatorKind::served(state.catalog(), kind)) {
+    match (kind, state.served_operator_kind(kind)) {
         (_, Some(ExternalSecret | SealedSecret)) => itself.collect(),
         (_, Some(SecretStore | ClusterSecretStore)) => itself.chain(readers(state, key)).collect(),
         (_, Some(OperatorKind::Password)) => readers(state, key),

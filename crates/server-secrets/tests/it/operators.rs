@@ -4,7 +4,7 @@ use bytes::Bytes;
 use http::{Request, Response};
 use serde_json::{Value, json};
 use skep_api::{CustomObject, ObjectMeta, secret_operators::OperatorKind};
-use skep_server_secrets::{LocalSources, Schedule, Sources, Transport, operators};
+use skep_server_secrets::{LocalSources, Sources, Transport, operators};
 
 use super::*;
 
@@ -301,7 +301,7 @@ async fn bad_input_is_named_and_quotes_no_value() {
 }
 
 #[test]
-fn an_installed_definition_leaves_its_objects_to_the_operator() {
+fn before_the_first_handover_an_installed_definition_leaves_its_objects_to_the_operator() {
     let mut site = Site::new();
     let external = site.put(
         OperatorKind::ExternalSecret,
@@ -309,10 +309,8 @@ fn an_installed_definition_leaves_its_objects_to_the_operator() {
         "dataFrom: [{find: {path: a}}]",
     );
     let attention = |state: &State| {
-        let mut schedule = Schedule::default();
-        schedule.follow(state, day(0));
-        let is_due = std::iter::from_fn(|| schedule.take(day(0))).any(|name| name == (external.kind, db()));
-        (is_due, operators::warnings(state, &external).len())
+        let is_served = state.served_operator_kind(external.kind).is_some();
+        (is_served, operators::warnings(state, &external).len())
     };
     assert_eq!(attention(&site.0), (true, 1));
     let definition = site
@@ -325,4 +323,49 @@ fn an_installed_definition_leaves_its_objects_to_the_operator() {
     write(&mut site.0, Change::create(definition), day(0));
     assert_eq!(attention(&site.0), (false, 0));
     assert_eq!(site.0.count(external.kind), 1);
+}
+
+#[tokio::test]
+async fn neither_the_defaults_of_a_definition_nor_a_turn_of_the_operator_change_a_password() {
+    let mut site = Site::new();
+    let external = site.rotating();
+    site.sync(&external, day(0)).await.unwrap();
+    let password = site.value("password");
+    let defaulted = GENERATED.replace(
+        "kind:",
+        "apiVersion: generators.external-secrets.io/v1alpha1, kind:",
+    );
+    let mut external = site.put(
+        OperatorKind::ExternalSecret,
+        "db",
+        &format!("refreshInterval: 2160h, {defaulted}"),
+    );
+    assert_eq!(site.sync(&external, day(1)).await, Ok(false));
+    let withdrawal = operators::withdraw(&site.0, &external).unwrap();
+    write(&mut site.0, withdrawal, day(2));
+    external
+        .fields
+        .insert("status".to_owned(), json!({ "refreshTime": day(10) }));
+    for (number, is_kept) in [(20, true), (99, true), (100, false)] {
+        site.sync(&external, day(number)).await.unwrap();
+        assert_eq!(site.value("password") == password, is_kept, "day {number}");
+    }
+}
+
+#[tokio::test]
+async fn the_operator_finds_its_hashes_of_the_data_and_the_version() {
+    let mut site = Site::new();
+    let spec = format!("target: {{template: {{data: {{a: hi}}}}}}, {GENERATED}");
+    let mut external = site.put(OperatorKind::ExternalSecret, "db", &spec);
+    site.sync(&external, day(0)).await.unwrap();
+    // SHA3-224 of `map[a:[104 105]]`, and of `{annotations:map[] labels:map[]}`.
+    assert_eq!(
+        site.secret().metadata.annotations["reconcile.external-secrets.io/data-hash"],
+        "4ff142fdfbffa99a208cef0e7968b5e48868cbd34ac0c9be3b668e0f"
+    );
+    operators::report(OperatorKind::ExternalSecret, &mut external, Ok(true), day(0));
+    assert_eq!(
+        external.text("status.syncedResourceVersion"),
+        "1-f47fe3c0b255b6dd8047cdffa772587bb829efe7a1cb70febeda2eb2"
+    );
 }

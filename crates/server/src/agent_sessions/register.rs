@@ -186,6 +186,11 @@ fn changes(state: &State, reported: &Node) -> Vec<Change> {
     if reported.has_cloud_manager() && !stored.has_cloud_manager() {
         await_cloud_manager(changed.get_or_insert_with(|| stored.clone()), reported);
     }
+    let provider_id = &reported.status.node_info.provider_id;
+    if stored.spec.provider_id.is_empty() && !provider_id.is_empty() {
+        let node = changed.get_or_insert_with(|| stored.clone());
+        node.spec.provider_id.clone_from(provider_id);
+    }
     let status = status_change(stored, &reported.status, state.format(), now());
     let with_status = status.map(|status| Node {
         status,
@@ -217,6 +222,9 @@ fn new_node(state: &State, reported: &Node) -> Node {
     if reported.has_cloud_manager() {
         await_cloud_manager(&mut node, reported);
     }
+    node.spec
+        .provider_id
+        .clone_from(&reported.status.node_info.provider_id);
     stamp(&mut node.metadata, now());
     node
 }
@@ -224,9 +232,8 @@ fn new_node(state: &State, reported: &Node) -> Node {
 /// A manager initializes the nodes with its taint, and looks their machines up by `spec.providerID`, or else by name.
 fn await_cloud_manager(node: &mut Node, reported: &Node) {
     let spec = &mut node.spec;
-    if spec.provider_id.is_empty() {
-        spec.provider_id
-            .clone_from(&reported.status.node_info.provider_id);
+    // Another id than the agent's is from a manager, which has initialized the node already.
+    if spec.provider_id.is_empty() || spec.provider_id == reported.status.node_info.provider_id {
         let wanted = reported
             .spec
             .taints

@@ -100,14 +100,43 @@ impl<'a> Chain<'a> {
         let hooks = std::mem::take(&mut self.validating);
         let calls: Vec<_> = hooks.iter().map(|hook| self.invoke(hook, object)).collect();
         for response in join_all(calls).await {
-            self.warnings.extend(response?.warnings);
+            let response = response.map_err(|failure| self.with_warnings(failure))?;
+            self.warnings.extend(response.warnings);
         }
         Ok(())
+    }
+
+    /// All of dynamic admission, in the order of [`STEPS`]. Returns the object if it has been changed.
+    pub(crate) async fn run(
+        &mut self,
+        mut object: Value,
+        complete: &Complete<'_>,
+    ) -> Result<Option<Value>, Failure> {
+        let mut is_changed = false;
+        for step in STEPS {
+            match step {
+                Step::Server(ServerStep::MutatingAdmissionWebhook) => {
+                    is_changed = self.mutate(&mut object, complete).await?
+                }
+                Step::Server(ServerStep::ValidatingAdmissionPolicy) => self.enforce_policies(&object)?,
+                Step::Server(ServerStep::ValidatingAdmissionWebhook) => self.validate(&object).await?,
+                _ => {}
+            }
+        }
+        Ok(is_changed.then_some(object))
     }
 
     /// The warnings of all webhooks and policies.
     pub(crate) fn into_warnings(self) -> Vec<String> {
         self.warnings
+    }
+
+    /// A client gets the warnings of a request that is denied, too.
+    fn with_warnings(&self, mut failure: Failure) -> Failure {
+        if let Failure::Denial(denial) = &mut failure {
+            denial.warnings.splice(0..0, self.warnings.iter().cloned());
+        }
+        failure
     }
 
     /// Returns how many have changed the object, and keeps those that ask for a second round.
@@ -129,7 +158,8 @@ impl<'a> Chain<'a> {
     }
 
     async fn mutate_by(&mut self, hook: &Hook, object: &mut Value) -> Result<bool, Failure> {
-        let response = self.invoke(hook, object).await?;
+        let response = self.invoke(hook, object).await;
+        let response = response.map_err(|failure| self.with_warnings(failure))?;
         let patched = response.patched(object).map_err(|why| Failure::Webhook {
             code: 500,
             message: format!(
@@ -189,28 +219,17 @@ pub(crate) async fn review(
     streams: &Arc<Streams>,
     state: &State,
     request: Request<'_>,
-    mut object: Value,
+    object: Value,
     old: impl FnOnce() -> Value,
 ) -> Result<Vec<String>, Failure> {
     let Some(mut chain) = Chain::of(streams, state, request, old) else {
         return Ok(Vec::new());
     };
-    for step in STEPS {
-        match step {
-            Step::Server(ServerStep::MutatingAdmissionWebhook) => {
-                let refuse = |_: Value| Err("this request can only be allowed or denied".to_owned());
-                let is_patched = chain.mutate(&mut object, &refuse).await?;
-                if is_patched {
-                    let message =
-                        "an admission webhook sent a patch, but this request can only be allowed or denied"
-                            .to_owned();
-                    return Err(Failure::Webhook { code: 500, message });
-                }
-            }
-            Step::Server(ServerStep::ValidatingAdmissionPolicy) => chain.enforce_policies(&object)?,
-            Step::Server(ServerStep::ValidatingAdmissionWebhook) => chain.validate(&object).await?,
-            _ => {}
-        }
+    let refuse = |_: Value| Err("this request can only be allowed or denied".to_owned());
+    if chain.run(object, &refuse).await?.is_some() {
+        let message =
+            "an admission webhook sent a patch, but this request can only be allowed or denied".to_owned();
+        return Err(Failure::Webhook { code: 500, message });
     }
     Ok(chain.into_warnings())
 }

@@ -76,7 +76,7 @@ pub(super) fn selects(
     in_namespace && (objects.is_empty() || own.iter().any(|labels| objects.matches(labels)))
 }
 
-pub(super) fn selects_namespace(state: &State, name: &str, selector: &LabelSelector) -> bool {
+fn selects_namespace(state: &State, name: &str, selector: &LabelSelector) -> bool {
     let namespace = state.get::<Namespace>(&ObjectKey::cluster(name));
     namespace.is_none_or(|namespace| selector.matches(&namespace.metadata.labels))
 }

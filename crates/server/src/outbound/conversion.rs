@@ -6,7 +6,7 @@ use bytes::Bytes;
 use http::header::{ACCEPT, CONTENT_TYPE};
 use serde_json::{Value, json};
 use skep_api::{Kind, Object, WebhookConversion, custom::Definition};
-use skep_http::{Options, Trust};
+use skep_http::Options;
 use skep_state::State;
 
 use super::{Route, send};
@@ -151,7 +151,11 @@ impl<'a> Converter<'a> {
             .ok_or("the definition has no `spec.conversion.webhook.clientConfig`")?;
         let (url, route) = Route::of_webhook(config);
         let options = Options {
-            trust: Trust::of_bundle(config.ca_pem().unwrap_or_default()),
+            trust: super::trust(
+                &self.streams.replica.view(),
+                &self.definition.resource().metadata,
+                config.ca_pem(),
+            ),
             timeout: TIMEOUT,
             body_bytes_max: 4 * body.len() + GROWTH_BYTES_MAX,
         };

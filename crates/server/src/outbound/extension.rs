@@ -29,7 +29,7 @@ pub(crate) async fn connect(streams: &Arc<Streams>, service: &APIService) -> Res
     let (to, port) = address(service).ok_or("the APIService names no Service")?;
     let trust = match &service.spec {
         spec if spec.insecure_skip_tls_verify => Trust::Any,
-        spec => Trust::of_bundle(spec.ca_pem().unwrap_or_default()),
+        spec => super::trust(&streams.replica.view(), &service.metadata, spec.ca_pem()),
     };
     let ca = Authorities::load(&streams.replica.view())
         .map_err(|failure| Status::from(failure).message().to_owned())?;

@@ -2,6 +2,7 @@
 
 pub(crate) mod conversion;
 pub(crate) mod extension;
+mod injected_ca;
 mod tunnel;
 
 use std::{io, sync::Arc};
@@ -13,7 +14,10 @@ use skep_api::{ObjectKey, WebhookClientConfig};
 use skep_http::{FetchError, Options};
 
 use self::tunnel::Addresses;
-pub(crate) use self::tunnel::{for_proxy, to_pod};
+pub(crate) use self::{
+    injected_ca::{injected_ca, trust},
+    tunnel::{for_proxy, to_pod},
+};
 use crate::streams::Streams;
 
 /// Where the connection goes. The URL's host is always the name that the certificate must have.

@@ -109,7 +109,8 @@ impl Leader {
         let replica = &self.membership.replica;
         let tasks: [BoxFuture<'_, Infallible>; _] = [
             Box::pin(async {
-                let certificates = Certificates::start(self.network.clone(), self.dns01.clone()).await;
+                let certificates =
+                    Certificates::start(self.network.clone(), self.streams.clone(), self.dns01.clone()).await;
                 runner.run(certificates).await
             }),
             runner.run(SecretSync::new(&self.streams, self.secret_sources.clone())),

@@ -15,7 +15,7 @@ use super::{
     converted::Converted,
     edit::{Edit, Edited, Ownership},
     editor::Editor,
-    embedded_metadata, formerly_dropped, normalize,
+    embedded_metadata, formerly_dropped, normalize, restored,
     steps::Admission,
     view::{View, check_subresource},
 };
@@ -116,6 +116,7 @@ impl<'a> Attempt<'a> {
         let dropped = schema.map_or_else(Vec::new, |schema| {
             embedded_metadata::drop_unknown(schema, &mut document)
         });
+        let saved = restored::Saved::of(self.editor, &self.view, &document);
         let decoded = self.decode(document, validation).await?;
         let mut new = decoded.object;
         let mut of_result = decoded.warnings;
@@ -134,17 +135,13 @@ impl<'a> Attempt<'a> {
             application_record::keep(self.edit, self.manager().name, self.view.live, new);
         }
         let managers = self.managers(ownership, &new)?;
-        let Editor { writer, caller, .. } = self.editor;
-        let admission = Admission::new(
-            writer,
-            caller,
-            self.edit,
-            &self.view,
-            self.webhooks.take(),
-            managers,
-            self.editor.validation,
-        );
+        let admission = Admission::new(self.editor, self.edit, &self.view, self.webhooks.take(), managers);
         warnings.extend(admission.run(&mut new).await?);
+        match self.view.live {
+            None => restored::complete(self.view.state, saved, &mut new),
+            Some(live) if self.converted.is_none() => self.view.keep_stored_fields(live, &mut new),
+            Some(_) => {}
+        }
         let change = match self.converted {
             Some(converted) => converted.change(&new, self.view.live.is_none()).await?,
             None => self.change(new),

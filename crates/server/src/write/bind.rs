@@ -6,11 +6,11 @@ use serde_json::Value;
 use skep_access::Caller;
 use skep_api::{FieldError, Kind, ObjectKey, OperationType, Pod, Reason};
 use skep_proto::request::{Bind, Written};
-use skep_state::{Change, State, Verb};
+use skep_state::State;
 
 use super::{admission, delete::precondition, editor::Editor, verbs::written};
 use crate::{
-    dynamic_admission::{self, Request},
+    dynamic_admission::{Request, review_binding},
     failure::Failure,
     write::Writer,
 };
@@ -25,27 +25,21 @@ pub(crate) async fn bind(writer: &Arc<Writer>, caller: &Caller, request: Bind) -
     let commit = Editor::new(writer, caller, options)?.commit;
     let state = writer.replica.read(false).await?;
     let stated = |field: &str| document["metadata"][field].as_str().unwrap_or_default();
-    let change = Change {
-        only_if: precondition(stated("uid"), stated("resourceVersion"))?,
-        verb: Verb::Bind {
-            node: node(&state, &pod, &document["target"])?,
-            pod: pod.clone(),
-        },
-    };
+    let only_if = precondition(stated("uid"), stated("resourceVersion"))?;
+    check(&state, &pod, &document["target"])?;
     let review = Request {
         subresource: "binding",
         dry_run: commit.dry_run,
         ..Request::new(OperationType::Create, Kind::Pod, &pod, &caller.user)
     };
-    let warnings =
-        dynamic_admission::review(&writer.streams, &state, review, document, Value::default).await?;
+    let (change, warnings) = review_binding(&writer.streams, &state, review, (document, only_if)).await?;
     Ok(written(
         commit.write(&writer.membership, &state, change).await?,
         warnings,
     ))
 }
 
-fn node(state: &State, key: &ObjectKey, target: &Value) -> Result<String, Failure> {
+fn check(state: &State, key: &ObjectKey, target: &Value) -> Result<(), Failure> {
     let pod = state
         .get::<Pod>(key)
         .ok_or_else(|| Failure::NotFound(Kind::Pod, key.clone()))?;
@@ -53,6 +47,7 @@ fn node(state: &State, key: &ObjectKey, target: &Value) -> Result<String, Failur
     let (field, problem) = if !matches!(target["kind"].as_str(), None | Some("" | "Node")) {
         ("target.kind", "must be `Node`".to_owned())
     } else if state.object(Kind::Node, &ObjectKey::cluster(name)).is_none() {
+        // The pod would be deleted at once, as that of a removed node.
         ("target.name", format!("`{name}` is not a node of this cluster"))
     } else if !pod.spec.scheduling_gates.is_empty() {
         (
@@ -60,7 +55,7 @@ fn node(state: &State, key: &ObjectKey, target: &Value) -> Result<String, Failur
             "must be removed before the pod is bound".to_owned(),
         )
     } else {
-        return Ok(name.to_owned());
+        return Ok(());
     };
     Err(admission::invalid(
         Some(Kind::Pod),

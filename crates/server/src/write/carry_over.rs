@@ -108,6 +108,32 @@ pub(super) fn own_status(live: &Object, new: &mut Object) {
     }
 }
 
+/// For a client that removes the finalizer for a namespace's contents: the objects that hold it. Kubernetes would forget them,
+/// and they would come back with the next namespace of that name.
+pub(super) fn why_held(state: &State, live: &Namespace, wanted: &[String]) -> Option<String> {
+    const NAMED_MAX: usize = 3;
+    if !live.metadata.is_deleting() || wanted.iter().any(|name| name == NAMESPACE_FINALIZER) {
+        return None;
+    }
+    let kinds = state.stored_kinds().filter(|kind| kind.namespaced());
+    let contents = kinds.flat_map(|kind| state.objects(kind, Some(&live.metadata.name)));
+    let held = contents.filter_map(|object| {
+        let meta = object.meta();
+        Some(format!(
+            "{} {} ({})",
+            object.kind(),
+            meta.name,
+            meta.finalizers.first()?
+        ))
+    });
+    let held = Vec::from_iter(held.take(NAMED_MAX)).join(", ");
+    (!held.is_empty()).then(|| {
+        format!(
+            "spec.finalizers: the namespace stays until its objects are gone: remove the finalizers of {held}"
+        )
+    })
+}
+
 /// The finalizers that a client wants, with the one for the namespace's contents as it is: they must not outlive it.
 pub(super) fn finalizers(live: &Namespace, mut wanted: Vec<String>) -> Vec<String> {
     let is_own = |name: &String| name == NAMESPACE_FINALIZER;

@@ -33,6 +33,7 @@ mod rebalance;
 mod record_review;
 mod reserved;
 mod resize;
+mod restored;
 mod scale;
 mod steps;
 mod strategy;

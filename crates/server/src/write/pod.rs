@@ -62,8 +62,6 @@ fn check_debuggable(state: &State, pod: &Pod) -> Result<(), Failure> {
     let node = &pod.spec.node_name;
     let why = if pod.is_terminal() || pod.metadata.is_deleting() {
         "the pod has ended or is being deleted".to_owned()
-    } else if node.is_empty() {
-        "the pod is not on a node yet".to_owned()
     } else if older_format(state, node).is_some_and(|format| format < EPHEMERAL_SINCE) {
         format!("the agent of node \"{node}\" is too old for them: upgrade skep on that node")
     } else {

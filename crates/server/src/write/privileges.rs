@@ -2,7 +2,11 @@
 
 use skep_access::{Attributes, Caller, User, allows};
 use skep_admission::privileges::{self, Request};
-use skep_api::{Kind, Object};
+use skep_api::{
+    CustomObject, Kind, Object,
+    marks::UNREVIEWED,
+    secret_operators::{OperatorKind, store_urls},
+};
 use skep_state::State;
 
 use super::admission::not_admitted;
@@ -39,4 +43,22 @@ pub(crate) fn is_administrator(state: &State, user: &User, kind: Kind) -> bool {
     // A binding within the namespace counts for neither: its subjects are the ones whom the boundary is for.
     let may = |verb: &str, kind: Kind| allows(state, user, &Attributes::collection(verb, kind, ""));
     may("patch", Kind::Namespace) || kind.namespaced() && may("create", kind)
+}
+
+/// The real operator connects from its own pod, so anybody may write its stores. skep must not serve those when it takes over again.
+pub(super) fn mark_unreviewed(state: &State, caller: &Caller, live: Option<&Object>, new: &mut CustomObject) {
+    let urls = |object: &Object| match object {
+        Object::Custom(store) => store_urls(store),
+        _ => Vec::new(),
+    };
+    if new.kind == OperatorKind::SecretStore.kind()
+        && state.served_operator_kind(new.kind).is_none()
+        && live.map(urls) != Some(store_urls(new))
+        && privileges::exceeds_grants(state, new)
+        && !is_administrator(state, &caller.user, new.kind)
+    {
+        new.metadata
+            .annotations
+            .insert(UNREVIEWED.to_owned(), "true".to_owned());
+    }
 }

@@ -13,7 +13,9 @@ use skep_api::{
 };
 use skep_proto::request::Subresource;
 
-use super::{Writer, admission, edit::Edit, expressions, marks, pod, privileges, reserved, view::View};
+use super::{
+    Writer, admission, edit::Edit, editor::Editor, expressions, marks, pod, privileges, reserved, view::View,
+};
 use crate::{
     clock::now, dynamic_admission::Chain, failure::Failure, image_policy, pod_security, stamp::stamp,
 };
@@ -33,26 +35,26 @@ pub(super) struct Admission<'a> {
     audits_refusal: bool,
     /// For an update, [`ServerStep::ObjectValidation`] decides it.
     operation: Operation,
+    is_dry_run: bool,
 }
 
 impl<'a> Admission<'a> {
     pub(super) fn new(
-        writer: &'a Writer,
-        caller: &'a Caller,
+        editor: &'a Editor<'a>,
         edit: &'a Edit,
         view: &'a View<'a>,
         chain: Option<Chain<'a>>,
         managers: Vec<ManagedFieldsEntry>,
-        validation: Validation,
     ) -> Self {
         Self {
-            writer,
-            caller,
+            writer: editor.writer,
+            caller: editor.caller,
+            is_dry_run: editor.commit.dry_run,
             edit,
             view,
             chain,
             managers,
-            validation,
+            validation: editor.validation,
             document: None,
             audits_refusal: false,
             operation: view.live.map_or(Operation::Create, |_| Operation::Update),
@@ -66,8 +68,8 @@ impl<'a> Admission<'a> {
             pod_security::annotate(self.view.state, self.caller, new);
         }
         let mut warnings = outcome?;
-        // In Kubernetes the store refuses this, after all of admission.
-        if self.view.live.is_none() {
+        // In Kubernetes the store refuses this, after all of admission, and so not in a dry run.
+        if self.view.live.is_none() && !self.is_dry_run {
             admission::check_unversioned(new)?;
         }
         warnings.extend(self.chain.into_iter().flat_map(Chain::into_warnings));
@@ -132,6 +134,7 @@ impl<'a> Admission<'a> {
             {
                 let mut warnings = privileges::check(&writer.membership, state, caller, live, new)?;
                 if let Object::Custom(custom) = new {
+                    privileges::mark_unreviewed(state, caller, live, custom);
                     warnings.extend(skep_server_secrets::operators::warnings(state, custom));
                 }
                 return Ok(warnings);

@@ -131,6 +131,7 @@ impl<'a> View<'a> {
         warnings.extend(formerly_dropped::drop_again(live, &mut object));
         let object = match (self.target.subresource, live, object) {
             (Some(Subresource::Finalize), Object::Namespace(live), Object::Namespace(new)) => {
+                warnings.extend(carry_over::why_held(self.state, live, &new.spec.finalizers));
                 let mut namespace = live.clone();
                 namespace.spec.finalizers = carry_over::finalizers(live, new.spec.finalizers);
                 namespace.into()
@@ -146,6 +147,24 @@ impl<'a> View<'a> {
             },
         };
         Ok(Decoded { object, warnings })
+    }
+
+    /// A definition may have gained defaults since the object was stored. To write them back is no new generation.
+    pub(super) fn keep_stored_fields(&self, live: &Object, new: &mut Object) {
+        let (Object::Custom(live), Object::Custom(new), Some(Value::Object(shown))) =
+            (live, new, &self.before)
+        else {
+            return;
+        };
+        if !self.is_status()
+            && live.fields.get("spec") != new.fields.get("spec")
+            && shown.get("spec") == new.fields.get("spec")
+        {
+            match live.fields.get("spec") {
+                Some(stored) => new.fields.insert("spec".to_owned(), stored.clone()),
+                None => new.fields.remove("spec"),
+            };
+        }
     }
 
     /// A policy's result with its defaults. It may be invalid, as a later mutation may complete it, but has to fit the schema.

@@ -154,7 +154,9 @@ async fn an_update_of_an_old_revision_is_a_conflict() {
     let status = client.update_doc(new).await.unwrap_err();
     assert_eq!(status.code(), Code::Aborted);
     assert!(
-        refusal(&status).starts_with("Conflict: configmaps \"a\" has changed"),
+        refusal(&status).starts_with(
+            "Conflict: Operation cannot be fulfilled on configmaps \"a\": the object has been modified"
+        ),
         "{status:?}"
     );
     client
@@ -398,7 +400,7 @@ async fn unknown_fields_are_warned_about_in_warn_mode() {
         .into_inner();
     assert_eq!(warned.warnings.len(), 1, "{:?}", warned.warnings);
     assert!(
-        warned.warnings[0].starts_with("colour: "),
+        warned.warnings[0].starts_with("unknown field \"colour\""),
         "{:?}",
         warned.warnings
     );

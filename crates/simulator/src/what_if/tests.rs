@@ -79,8 +79,8 @@ fn a_lost_node_takes_down_what_ran_only_there() {
         1 workload would be down; every pod would fit.
 
         NAMESPACE   WORKLOAD            READY   LOWEST   AFTER   EFFECT
-        default     deployment/single       1        0       1   down for 93s
-        default     deployment/web          3        2       3   up, with fewer pods for 97s
+        default     deployment/single       1        0       1   down for 95s
+        default     deployment/web          3        2       3   up, with fewer pods for 94s
 
         Simulated 30m without autoscalers and cron jobs. Nothing was changed.
     "#]]
@@ -145,7 +145,7 @@ fn a_budget_blocks_a_drain() {
           1 pod of deployment/local in default: 0/3 nodes fit: 2 lack the label topology.kubernetes.io/zone=b, 1 is cordoned
 
         Would block the drain:
-          1 pod of deployment/local in default: Cannot evict pod default/local-x7bvhjp6ts-czhzf as it would violate the pod's disruption budget: the budget one needs 1 healthy pods and has 1 currently
+          1 pod of deployment/local in default: Cannot evict pod default/local-x7bvhjp6ts-kr7cb as it would violate the pod's disruption budget: the budget one needs 1 healthy pods and has 1 currently
 
         Simulated 30m without autoscalers and cron jobs. Nothing was changed.
     "#]].assert_eq(&predict(&drain("zone/b"), live(&[in_zone_b(), budget.to_owned()])).to_string());

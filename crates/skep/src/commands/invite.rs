@@ -5,8 +5,10 @@ use std::{path::Path, process::ExitCode, time::Duration};
 use anyhow::{Context as _, ensure};
 use clap::Args;
 use skep_api::duration;
+use skep_api::{Kind, marks};
 use skep_cli::output;
 use skep_client::{Context, errors::is_connection_lost};
+use skep_client::{Header, ResourceId, reads};
 use skep_grpc::{members_client::MembersClient, trust_client::TrustClient};
 use skep_proto::{CreateTokenRequest, JoinRole, ListMembersRequest, MemberInfo, OpenRequest, OpenResponse};
 use tokio::time::{Instant, sleep};
@@ -83,7 +85,7 @@ pub(crate) async fn run(args: InviteArgs, ctx: &Context) -> anyhow::Result<ExitC
     ));
     let line = line(
         Path::new(UNIT).exists(),
-        args.role,
+        (args.role, is_on_cloud(ctx).await?),
         &members,
         &settings,
         &token.get_ref().token,
@@ -93,6 +95,12 @@ pub(crate) async fn run(args: InviteArgs, ctx: &Context) -> anyhow::Result<ExitC
         ctx.note("With two votes, each is needed. Add a third before you rely on them, unless it is invited already.");
     }
     Ok(ExitCode::SUCCESS)
+}
+
+async fn is_on_cloud(ctx: &Context) -> anyhow::Result<bool> {
+    let id = ResourceId::new(Kind::Namespace, "", "kube-system");
+    let system = reads::find(ctx, &id).await?;
+    Ok(system.is_some_and(|system| Header::of(&system).annotation(marks::CLOUD) == Some("true")))
 }
 
 /// Opens a single server and waits for its restart; returns the cluster's settings and servers.
@@ -141,7 +149,7 @@ async fn opened(
 /// The token comes last, so that a line that is cut anywhere is refused.
 fn line(
     is_service: bool,
-    role: Role,
+    (role, is_on_cloud): (Role, bool),
     members: &[MemberInfo],
     settings: &OpenResponse,
     token: &str,
@@ -154,6 +162,7 @@ fn line(
     words.push(format!("--join {}", quoted(&addresses.join(","))));
     words.extend((role != Role::Node).then(|| format!("--role {}", role.name())));
     words.extend(NetworkArgs::flags_for(settings).iter().map(|word| quoted(word)));
+    words.extend((is_on_cloud && role != Role::Witness).then(|| "--cloud-provider external".to_owned()));
     words.push(format!("--token {}", quoted(token)));
     words.join(" ")
 }
@@ -192,7 +201,7 @@ mod tests {
         let members = [member("10.0.0.1:7443", Some(0)), member("10.0.0.2:7443", None)];
         expect!["skep up --join 10.0.0.1:7443 --token T"].assert_eq(&line(
             false,
-            Role::Node,
+            (Role::Node, false),
             &members,
             &usual,
             "T",
@@ -205,6 +214,6 @@ mod tests {
         };
         let members = [member("[2001:db8::1]:7443", Some(0))];
         expect!["skep install up --join '[2001:db8::1]:7443' --role witness --service-cidr=10.112.0.0/12 --direct-routes --eviction-seconds=never --token T"]
-            .assert_eq(&line(true, Role::Witness, &members, &other, "T"));
+            .assert_eq(&line(true, (Role::Witness, true), &members, &other, "T"));
     }
 }

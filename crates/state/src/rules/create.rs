@@ -1,6 +1,6 @@
 //! Creates objects.
 
-use skep_api::{Job, Namespace, Object, ObjectKey, Time};
+use skep_api::{Job, Namespace, Object, ObjectKey, Time, format::COUNTERPARTS_SINCE};
 
 use super::{Step, bind::copy_topology, invalid};
 use crate::{Precondition, Refusal, State};
@@ -38,8 +38,10 @@ pub(crate) fn create(
     if let Object::Pod(pod) = &mut object {
         copy_topology(state, pod);
     }
+    // Only a restore states one: an operator compares it with the status that comes back.
+    let is_kept = kind.is_custom() && state.format() >= COUNTERPARTS_SINCE;
     let meta = object.meta_mut();
-    meta.generation = 1;
+    meta.generation = if is_kept { meta.generation.max(1) } else { 1 };
     meta.creation_timestamp.get_or_insert(now);
     meta.deletion_timestamp = None;
     meta.deletion_grace_period_seconds = None;

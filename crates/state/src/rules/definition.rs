@@ -2,8 +2,9 @@
 
 use skep_api::{
     ConversionStrategy, CustomResourceDefinition, CustomResourceDefinitionCondition as Condition,
-    CustomResourceDefinitionStatus, Kind, Object, Resource, Time, custom::DEFINITIONS_MAX,
-    format::DEFINITION_CONDITIONS_SINCE,
+    CustomResourceDefinitionStatus, Kind, Object, Resource, Time,
+    custom::DEFINITIONS_MAX,
+    format::{COUNTERPARTS_SINCE, DEFINITION_CONDITIONS_SINCE},
 };
 
 use super::{Step, invalid, put_or_remove};
@@ -75,7 +76,8 @@ fn check(
     }
 }
 
-/// Keeps a deleted definition while it has objects, which could not be read or deleted without it.
+/// Keeps a deleted definition while it has objects, which could not be read or deleted without it. Those of a bundled
+/// kind stay: they may be older than the definition, and hold passwords or addresses.
 fn hold(
     state: &State,
     resource: &mut CustomResourceDefinition,
@@ -87,6 +89,16 @@ fn hold(
         return Ok(());
     }
     let kind = state.catalog.defined_by(&meta.name);
+    let definition = kind.and_then(|kind| state.catalog.definition(kind));
+    let is_begun =
+        before.is_some_and(|before| before.metadata.finalizers.iter().any(|name| name == FINALIZER));
+    let format = state.format();
+    if format >= COUNTERPARTS_SINCE
+        && !is_begun
+        && definition.is_some_and(|one| one.has_bundled_successor(format))
+    {
+        return Ok(());
+    }
     let Some(left) = kind.and_then(|kind| state.objects(kind, None).next()) else {
         return Ok(());
     };

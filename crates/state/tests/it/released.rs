@@ -15,8 +15,8 @@ use skep_state::{
 };
 use skep_test_kit::{at, config_map, deployment, namespace, node, pod, quantity, replica_set};
 
-const RELEASED: [u32; 21] = [
-    1, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22,
+const RELEASED: [u32; 22] = [
+    1, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23,
 ];
 const ENTRIES: u64 = 200;
 

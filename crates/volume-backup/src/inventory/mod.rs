@@ -3,6 +3,7 @@
 //! A backup asks it of the cluster's state, a restore of the saved objects, and a drain or removal of what a client has listed.
 
 mod coverage;
+mod members;
 #[cfg(test)]
 mod tests;
 
@@ -17,6 +18,7 @@ use skep_api::{
 };
 
 pub use self::coverage::{Coverage, is_of_docker_driver};
+pub use self::members::apart_warning;
 use crate::{NodePath, Source};
 
 /// The data of a cluster.

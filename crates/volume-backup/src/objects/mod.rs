@@ -105,6 +105,8 @@ pub enum Stage {
     Prerequisites,
     /// With all kinds that have no other stage.
     Workloads,
+    /// Custom objects, whose operators act at once on the other objects that they find or miss.
+    Custom,
     /// One with a source pulls at once, and may change or prune the others.
     Applications,
     /// Quotas, policies and webhooks, which could refuse the writes of the restore.
@@ -153,7 +155,34 @@ impl Restored<'_> {
             kind if FIRST.contains(&kind) => Stage::Prerequisites,
             kind if LAST.contains(&kind) => Stage::Guards,
             "Application" => Stage::Applications,
+            kind if self.is_custom() && !BEFORE_CONTROLLERS.contains(&kind) => Stage::Custom,
             _ => Stage::Workloads,
+        }
+    }
+
+    /// True unless its kind is built in.
+    pub fn is_custom(&self) -> bool {
+        skep_api::Object::kind_of(&self.document).is_err()
+    }
+
+    /// Completes a new document, if it or its owners come back with their `uids`. Such an object also keeps the fields by which its
+    /// operator knows what it has done.
+    pub fn keep_identities(&self, document: &mut Value, uids: &BTreeSet<String>) {
+        let is_kept = |owner: &&Value| owner["uid"].as_str().is_some_and(|uid| uids.contains(uid));
+        let owners = Vec::from_iter(self.owners().filter(is_kept).cloned());
+        if !owners.is_empty() {
+            document["metadata"]["ownerReferences"] = owners.into();
+        }
+        if !uids.contains(self.uid()) {
+            return;
+        }
+        for field in ["uid", "generation"] {
+            if let Some(value) = self.saved["metadata"].get(field) {
+                document["metadata"][field] = value.clone();
+            }
+        }
+        if let Some(status) = self.saved.get("status") {
+            document["status"] = status.clone();
         }
     }
 
@@ -210,7 +239,14 @@ pub fn plan<'a>(saved: &'a [Value], namespace: Option<&str>, renewed: &BTreeSet<
         );
         remove(&mut class.document, "", &["globalDefault"]);
     }
-    plan.sort_by_key(|object| rank(object.step()));
+    // An owner follows its dependents, among custom objects too.
+    plan.sort_by_key(|object| {
+        (
+            object.stage(),
+            rank(object.step()),
+            object.is_custom() && object.owners().next().is_none(),
+        )
+    });
     plan
 }
 
@@ -406,6 +442,9 @@ fn forget_assignments(document: &mut Value, gets_new_volume: bool) {
                     well_known::ABANDONED_VOLUME,
                     well_known::MOVING_FROM,
                     well_known::SELECTED_NODE,
+                    // A provisioner would make an empty disk for it.
+                    "volume.kubernetes.io/storage-provisioner",
+                    "volume.beta.kubernetes.io/storage-provisioner",
                 ],
             );
         }

@@ -82,8 +82,8 @@ fn a_namespace_comes_back_without_what_its_cluster_had_made_or_chosen() {
         {"apiVersion":"v1","kind":"PersistentVolumeClaim","metadata":{"name":"data","namespace":"shop"},"spec":{}}
         {"apiVersion":"v1","kind":"PersistentVolumeClaim","metadata":{"name":"cloud","namespace":"shop"},"spec":{}}
         {"apiVersion":"v1","kind":"Service","metadata":{"name":"web","namespace":"shop"},"spec":{"clusterIP":"10.96.0.7","selector":{}}}
-        {"apiVersion":"example.com/v1","kind":"Job","metadata":{"name":"custom","namespace":"shop"}}
         {"apiVersion":"batch/v1","kind":"Job","metadata":{"name":"done","namespace":"shop"},"spec":{"suspend":true}}
+        {"apiVersion":"example.com/v1","kind":"Job","metadata":{"name":"custom","namespace":"shop"}}
     "#]].assert_eq(&String::from_iter(lines));
 }
 

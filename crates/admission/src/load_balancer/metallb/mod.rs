@@ -1,12 +1,12 @@
-//! MetalLB. Its controller clears the address of every Service that it has none for, so skep steps back while it is installed.
+//! MetalLB. Its controller clears the address of every Service that it has none for, so skep steps back once it runs.
 //! Without it, skep serves its IPAddressPools.
 
 pub mod advertisement;
 pub mod pool;
 
 use serde::de::DeserializeOwned;
-use skep_api::{CustomObject, Deployment};
-use skep_state::State;
+use skep_api::{Counterpart, CustomObject, Service};
+use skep_state::{Handover, State};
 
 use crate::grants::{Grants, Setting};
 
@@ -22,11 +22,31 @@ pub const ADVERTISEMENTS: &str = "l2advertisements.metallb.io";
 /// The namespace that MetalLB's manifests use.
 const NAMESPACE: &str = "metallb-system";
 
-/// True if MetalLB manages the Services without a `loadBalancerClass`.
+/// The annotations with which MetalLB names the pool of an address that it has given.
+const ALLOCATED_FROM: [&str; 2] = [
+    "metallb.io/ip-allocated-from-pool",
+    "metallb.universe.tf/ip-allocated-from-pool",
+];
+
+/// True if MetalLB manages the Services without a `loadBalancerClass`. With `--lb-class`, it serves only those of one class.
 pub fn is_installed(state: &State) -> bool {
-    let mut deployments = state.list::<Deployment>(None);
-    state.catalog().defined_by(POOLS).is_some()
-        && deployments.any(|one| is_controller(one) && !has_class(one))
+    match state.handover(Counterpart::MetalLb) {
+        Handover::To(kind, key) => {
+            let spec = state.object(kind, &key).and_then(|workload| workload.pod_spec());
+            let containers = spec.into_iter().flat_map(|(spec, _)| &spec.containers);
+            !containers
+                .flat_map(|container| &container.args)
+                .any(|arg| arg.starts_with("--lb-class"))
+        }
+        other => other == Handover::Always,
+    }
+}
+
+/// True if the Service's address is one that MetalLB has given. It stays when MetalLB is removed.
+pub fn has_allocated(service: &Service) -> bool {
+    ALLOCATED_FROM
+        .iter()
+        .any(|key| service.metadata.annotations.contains_key(key))
 }
 
 /// The settings that skep ignores in an object of MetalLB's kinds; empty for other kinds, and while MetalLB runs.
@@ -51,7 +71,7 @@ pub fn warnings(state: &State, object: &CustomObject) -> Vec<String> {
 
 /// True if MetalLB gives out the addresses of its pools, be it only to Services of a class.
 pub fn runs(state: &State) -> bool {
-    state.list::<Deployment>(None).any(is_controller)
+    state.is_handed_over(Counterpart::MetalLb)
 }
 
 /// A pool captures any addresses for the whole cluster, so rights within some namespace must not suffice to make one.
@@ -80,26 +100,4 @@ fn ignored_fields(object: &CustomObject, honoured: &[&str]) -> Vec<String> {
     ignored
         .map(|(name, _)| format!("spec.{name}: is not implemented by skep, and has no effect"))
         .collect()
-}
-
-/// True if MetalLB's controller serves only the Services of one class.
-pub fn has_class(deployment: &Deployment) -> bool {
-    let containers = deployment.spec.template.spec.containers.iter();
-    containers
-        .flat_map(|container| &container.args)
-        .any(|arg| arg.starts_with("--lb-class"))
-}
-
-/// The first pair of labels is that of MetalLB's manifests, the second that of its charts.
-pub fn is_controller(deployment: &Deployment) -> bool {
-    let template = &deployment.spec.template;
-    let has = |key: &str, value: &str| template.metadata.labels.get(key).is_some_and(|own| own == value);
-    let pairs = [
-        ("app", "component"),
-        ("app.kubernetes.io/name", "app.kubernetes.io/component"),
-    ];
-    pairs
-        .into_iter()
-        .any(|(name, component)| has(name, "metallb") && has(component, "controller"))
-        && deployment.spec.replicas > 0
 }

@@ -142,6 +142,12 @@ impl Entry {
 }
 
 impl Definition {
+    /// True if a bundled definition of this format serves the objects once this one is deleted.
+    pub fn has_bundled_successor(&self, format: u32) -> bool {
+        let name = &self.resource().metadata.name;
+        of_format(format).any(|one| one.resource().metadata.name == *name && one.kind() == self.kind())
+    }
+
     /// True if the definition is part of the program, and no object of the cluster.
     pub fn is_bundled(&self) -> bool {
         let mut bundled = of_format(crate::format::NEWEST);

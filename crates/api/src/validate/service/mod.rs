@@ -133,7 +133,8 @@ pub(crate) fn update(old: &Service, new: &Service, path: &Path<'_>, errors: &mut
         errors.immutable(&path.field("clusterIP"), message);
     }
     let balanced = both(|service| service.spec.r#type == ServiceType::LoadBalancer);
-    if balanced && before.load_balancer_class != after.load_balancer_class {
+    let stays_with_skep = both(Service::may_have_own_balancer);
+    if balanced && !stays_with_skep && before.load_balancer_class != after.load_balancer_class {
         errors.immutable(
             &path.field("loadBalancerClass"),
             "may not change while the type is LoadBalancer",

@@ -114,11 +114,11 @@ fn unknown_fields_are_all_named_with_suggestions() {
     "#]],
     );
     expect![[r#"
-        warning metdata: is not a known field and is dropped; did you mean `metadata`?
-        warning spec.containers: is not a known field and is dropped; did you mean `template.spec.containers`?
-        warning spec.nonsense: is not a known field and is dropped
-        warning spec.replcias: is not a known field and is dropped; did you mean `replicas`?
-        warning spec.template.spec.containers[0].imagePullpolicy: is not a known field and is dropped; did you mean `imagePullPolicy`?
+        warning unknown field "metdata" is dropped; did you mean `metadata`?
+        warning unknown field "spec.containers" is dropped; did you mean `template.spec.containers`?
+        warning unknown field "spec.nonsense" is dropped
+        warning unknown field "spec.replcias" is dropped; did you mean `replicas`?
+        warning unknown field "spec.template.spec.containers[0].imagePullpolicy" is dropped; did you mean `imagePullPolicy`?
     "#]].assert_eq(&lines(document.clone(), Validation::Warn));
     expect![[""]].assert_eq(&lines(document, Validation::Ignore));
 }

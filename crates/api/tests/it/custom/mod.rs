@@ -75,7 +75,7 @@ fn objects_are_pruned_and_defaulted() {
     assert_eq!(decoded.object.to_value()["spec"], stored);
     assert_eq!(
         decoded.warnings,
-        ["spec.colour: is not a known field and is dropped; did you mean `color`?"]
+        ["unknown field \"spec.colour\" is dropped; did you mean `color`?"]
     );
 }
 

@@ -42,9 +42,7 @@ fn a_certificate_is_sound() {
               keystores: {jks: {create: true}}, nameConstraints: {critical: true}}",
         ),
         &expect![[r#"
-            spec.keystores: is not implemented by skep
-            spec.nameConstraints: is not implemented by skep, and is refused because it concerns security
-            spec.issuerRef.kind: `AWSPCAIssuer` is not supported: write Issuer or ClusterIssuer
+            spec.issuerRef.kind: `AWSPCAIssuer` is not supported: write Issuer or ClusterIssuer, or the group of an external issuer
             spec.dnsNames[0]: `a_b` must consist of lower-case letters, digits, `-` and `.`, and each part between dots must start and end with a letter or digit
             spec.ipAddresses[0]: `a` is not an IP address such as 10.0.0.1
             spec.uris[0]: `a` is not a URI such as spiffe://example.com/web
@@ -78,10 +76,7 @@ fn an_issuer_has_one_signing_method() {
         document(Kind::Issuer, "{}"),
         &expect!["spec: needs one of acme, ca and selfSigned, such as `selfSigned: {}`"],
     );
-    refused(
-        document(Kind::Issuer, "{vault: {server: x}}"),
-        &expect!["spec.vault: is not implemented by skep"],
-    );
+    admitted(document(Kind::Issuer, "{vault: {server: x}}"));
     refused(
         document(Kind::Issuer, "{selfSigned: {}, ca: {secretName: a}}"),
         &expect!["spec: has ca and selfSigned; only one of them may be set"],
@@ -97,7 +92,6 @@ fn an_acme_issuer_is_sound() {
               solvers: [{dns01: {route53: {region: a}}}, {http01: {ingress: {class: a, name: b}}}]}}",
         ),
         &expect![[r#"
-            spec.acme.solvers[0].dns01.route53: is not implemented by skep; use rfc2136, cloudflare, or a hook: a program on the servers that writes the record at any DNS provider
             spec.acme.server: `http://a` is not an address that begins with https://
             spec.acme.email: `a` is not an e-mail address such as admin@example.com
             spec.acme.privateKeySecretRef.name: is missing
@@ -147,7 +141,7 @@ fn a_dns01_solver_has_one_valid_provider() {
     refused(
         acme_issuer(
             Kind::ClusterIssuer,
-            "{dns01: {route53: {}}}, {dns01: {hook: {program: dns}}}, {http01: {}, dns01: {}},
+            "{dns01: {}}, {dns01: {hook: {program: dns}}}, {http01: {}, dns01: {}},
              {dns01: {rfc2136: {nameserver: '2001:db8::1', tsigAlgorithm: sha256, tsigKeyName: a..b}}}",
         ),
         &expect![[r#"

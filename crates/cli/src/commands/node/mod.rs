@@ -109,7 +109,7 @@ fn entry(node: &Node) -> Value {
         "name": node.metadata.name,
         "ready": node.is_ready(),
         "unschedulable": node.spec.unschedulable,
-        "version": non_empty(&node.status.node_info.kubelet_version),
+        "version": non_empty(&skep_api::kubernetes::release_of(&node.status.node_info.kubelet_version)),
         "addresses": node.status.addresses,
         "labels": node.metadata.labels,
         "createdAt": node.metadata.creation_timestamp,

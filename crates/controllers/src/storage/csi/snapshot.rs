@@ -1,9 +1,9 @@
-//! Snapshots at a CSI driver: each has a VolumeSnapshotContent, which the driver's snapshotter carries out.
+//! VolumeSnapshotContents: a snapshot has one, which the snapshotter of its driver carries out.
 
 use serde_json::json;
 use skep_api::{
     Kind, Object, ObjectKey, ObjectMeta, ObjectReference, PersistentVolume, PersistentVolumeClaim, Quantity,
-    ReclaimPolicy, Resource, Time, VolumeSnapshot, VolumeSnapshotClass, VolumeSnapshotError,
+    ReclaimPolicy, Resource, StorageDriver, Time, VolumeSnapshot, VolumeSnapshotClass, VolumeSnapshotError,
     VolumeSnapshotStatus,
     csi::{self, part},
     names,
@@ -13,16 +13,22 @@ use skep_state::{Change, DeleteOptions, State};
 use super::custom;
 use crate::{
     event_note::reference,
-    storage::{has_finalizer, snapshot_volume::PROTECTION, transaction, with_finalizer, without_finalizer},
+    storage::{has_finalizer, transaction, with_finalizer, without_finalizer},
 };
 
 const DEFINITION: &str = "volumesnapshotcontents.snapshot.storage.k8s.io";
 
+/// Finalizer of a snapshot: the deletion policy has not been applied to its data.
+pub(in crate::storage) const PROTECTION: &str =
+    "snapshot.storage.kubernetes.io/volumesnapshot-bound-protection";
+
 /// Finalizer of a content, which the snapshotter removes once it has applied the deletion policy.
-const CONTENT_PROTECTION: &str = "snapshot.storage.kubernetes.io/volumesnapshotcontent-bound-protection";
+pub(in crate::storage) const CONTENT_PROTECTION: &str =
+    "snapshot.storage.kubernetes.io/volumesnapshotcontent-bound-protection";
 
 /// Annotation of a content: without it, the snapshotter does not act on a deletion.
-const BEING_DELETED: &str = "snapshot.storage.kubernetes.io/volumesnapshot-being-deleted";
+pub(in crate::storage) const BEING_DELETED: &str =
+    "snapshot.storage.kubernetes.io/volumesnapshot-being-deleted";
 
 /// Finalizer with which a provisioner keeps a snapshot that it restores.
 const BEING_RESTORED: &str = "provisioner.storage.kubernetes.io/volumesnapshot-as-source-protection";
@@ -32,6 +38,45 @@ const SECRET: [&str; 2] = [
     "csi.storage.k8s.io/snapshotter-secret-",
     "snapshot.storage.kubernetes.io/deletion-secret-",
 ];
+
+/// True for a content of one of skep's drivers.
+pub(in crate::storage) fn is_own(content: &Object) -> bool {
+    StorageDriver::named(&part::<String>(content, "spec.driver")).is_some()
+}
+
+pub(in crate::storage) fn content_kind(state: &State) -> Option<Kind> {
+    state.catalog().defined_by(DEFINITION)
+}
+
+/// A new content for a snapshot of the volume with this name, which one of skep's drivers has.
+pub(in crate::storage) fn own_content(
+    state: &State,
+    snapshot: &VolumeSnapshot,
+    (volume, policy): (&str, ReclaimPolicy),
+    status: Option<serde_json::Value>,
+) -> Option<Object> {
+    let metadata = ObjectMeta {
+        name: content_name(snapshot),
+        finalizers: vec![CONTENT_PROTECTION.to_owned()],
+        ..ObjectMeta::default()
+    };
+    let class_name = &snapshot.spec.volume_snapshot_class_name;
+    let class = state.get::<VolumeSnapshotClass>(&ObjectKey::cluster(class_name));
+    let mut fields = json!({ "spec": {
+        "deletionPolicy": policy,
+        "driver": class.map_or(StorageDriver::Local.name(), |class| &class.driver),
+        "source": { "volumeHandle": volume },
+        "sourceVolumeMode": "Filesystem",
+        "volumeSnapshotRef": reference(Kind::VolumeSnapshot, &snapshot.metadata),
+    } });
+    if class.is_some() {
+        fields["spec"]["volumeSnapshotClassName"] = class_name.as_str().into();
+    }
+    if let Some(status) = status {
+        fields["status"] = status;
+    }
+    Some(custom(content_kind(state)?, metadata, fields))
+}
 
 /// The snapshot that an object names, if it is a content.
 pub(in crate::storage) fn holder(content: &Object) -> Option<ObjectKey> {
@@ -58,7 +103,7 @@ pub(in crate::storage) fn pending<'a>(
         .find(|one| {
             one.spec.source.persistent_volume_claim_name == claim.metadata.name
                 && one.status.creation_time.is_none()
-                && content_of(state, one).is_some()
+                && content_of(state, one).is_some_and(|content| !is_own(content))
         })
 }
 
@@ -69,8 +114,7 @@ pub(in crate::storage) fn take(
     volume: &PersistentVolume,
 ) -> Result<Change, String> {
     let source = volume.external().ok_or("its volume has no CSI driver")?;
-    let kind = state.catalog().defined_by(DEFINITION);
-    let kind = kind.ok_or_else(|| {
+    let kind = content_kind(state).ok_or_else(|| {
         format!(
             "snapshots of CSI drivers need all servers at format {}",
             csi::SINCE
@@ -140,7 +184,8 @@ pub(in crate::storage) fn status(content: &Object) -> VolumeSnapshotStatus {
         bound_volume_snapshot_content_name: content.meta().name.clone(),
         creation_time: nanos.map(|nanos| Time::from_secs(nanos / 1_000_000_000)),
         restore_size: part::<Option<i64>>(content, "status.restoreSize").map(Quantity::from_bytes),
-        error: message.map(|message| VolumeSnapshotError { message }),
+        error: message.map(|message| VolumeSnapshotError { message, time: None }),
+        ..VolumeSnapshotStatus::default()
     }
 }
 
@@ -174,8 +219,8 @@ fn content_name(snapshot: &VolumeSnapshot) -> String {
     }
 }
 
-fn named<'a>(state: &'a State, snapshot: &VolumeSnapshot) -> Option<&'a Object> {
-    let kind = state.catalog().defined_by(DEFINITION)?;
+pub(in crate::storage) fn named<'a>(state: &'a State, snapshot: &VolumeSnapshot) -> Option<&'a Object> {
+    let kind = content_kind(state)?;
     state
         .object(kind, &ObjectKey::cluster(content_name(snapshot)))
         .map(AsRef::as_ref)

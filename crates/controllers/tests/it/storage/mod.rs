@@ -1,6 +1,7 @@
 //! Claims, volumes and snapshots under the controllers and the scheduler.
 
 mod binding;
+mod contents;
 mod csi;
 mod csi_claims;
 mod lifecycle;

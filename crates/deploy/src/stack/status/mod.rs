@@ -362,8 +362,11 @@ impl Service {
 }
 
 fn address(service: &skep_api::Service) -> Option<&str> {
-    let ip = service.status.load_balancer.ingress.first()?.ip.as_str();
-    (!ip.is_empty()).then_some(ip)
+    let first = service.status.load_balancer.ingress.first()?;
+    [&first.ip, &first.hostname]
+        .into_iter()
+        .map(String::as_str)
+        .find(|text| !text.is_empty())
 }
 
 fn message(condition: &Condition) -> String {

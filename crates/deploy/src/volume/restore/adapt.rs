@@ -101,6 +101,7 @@ pub(super) async fn to_cluster(
                 );
             }
             if step.action != Action::Keep {
+                check_fillable(&class, &present)?;
                 if known.insert(class.clone()) {
                     ensure!(
                         restore.options.class.is_none(),
@@ -121,6 +122,17 @@ pub(super) async fn to_cluster(
         let checked = check_replicable(restore.ctx, &class, None).await;
         checked.map_err(|error| errors::after("pass --class, or fix this", &error))?;
     }
+    Ok(())
+}
+
+/// Another provisioner would give the claim an empty disk.
+fn check_fillable(class: &str, present: &[StorageClass]) -> anyhow::Result<()> {
+    let (own, others): (Vec<_>, Vec<_>) = present.iter().partition(|one| one.driver().is_some());
+    ensure!(
+        others.iter().all(|one| one.metadata.name != class),
+        "nothing was restored, as skep cannot fill the volumes of class {class}: pass --class with one of [{}]",
+        Vec::from_iter(own.iter().map(|one| one.metadata.name.as_str())).join(", ")
+    );
     Ok(())
 }
 

@@ -30,7 +30,7 @@ use skep_client::{Context, errors};
 use skep_proto::ExistingFiles;
 use skep_volume_backup::{
     Backup, Part, Repository, Source,
-    inventory::Inventory,
+    inventory::{Inventory, apart_warning},
     objects::{Stage, belongs_to, deleted_namespaces, own_kind, undelete},
 };
 
@@ -134,21 +134,34 @@ pub async fn run(
     let typed = typed
         .collect::<Result<Vec<_>, _>>()
         .context("the objects of the backup cannot be read")?;
-    let mut plan = Box::pin(Plan::of(restore, &saved, &Inventory::of(&Vec::from_iter(&typed)))).await?;
+    let inventory = Inventory::of(&Vec::from_iter(&typed));
+    let mut plan = Box::pin(Plan::of(restore, &saved, &inventory)).await?;
+    let filled = plan
+        .steps
+        .iter()
+        .filter(|step| step.action != decision::Action::Keep);
+    for workload in inventory.saved_apart(&filled.map(|step| step.source.clone()).collect()) {
+        ctx.warn(apart_warning(&workload));
+    }
     if options.dry_run {
         return plan.print(restore).await;
     }
     transfer::check_replacements(restore, &plan.steps).await?;
     let mut counts = RestoreCounts::default();
     Box::pin(site::restore(restore, &saved, &mut counts)).await;
-    let mut creator = Creator::new(restore);
+    let mut creator = Creator::new(restore, &plan.objects);
     creator
         .run(&plan.objects, Stage::Prerequisites, &mut counts)
         .await;
     let kept = Box::pin(transfer::run(restore, &plan, &mut counts)).await;
     // A pull may have installed a release during the transfer.
     counts.keep(ctx, plan.applications.drop_pruned(ctx, &mut plan.objects).await);
-    for stage in [Stage::Workloads, Stage::Applications, Stage::Guards] {
+    for stage in [
+        Stage::Workloads,
+        Stage::Custom,
+        Stage::Applications,
+        Stage::Guards,
+    ] {
         creator.run(&plan.objects, stage, &mut counts).await;
     }
     if counts.failed == 0 && options.only.is_none() {

@@ -1,11 +1,17 @@
 //! Creates the objects of a restore, gives them back their owners and field managers, and compares them with the backup.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use anyhow::{Context as _, ensure};
 use serde_json::{Value, json};
 use skep_api::marks::LACKS_OWNERS;
-use skep_api::{Kind, ObjectKey, PersistentVolume, Service, ServiceType, VolumePhase, stack::DIRECTORY};
+use skep_api::{
+    Kind, ObjectKey, PersistentVolume, Service, ServiceType, VolumePhase, format::COUNTERPARTS_SINCE,
+    stack::DIRECTORY,
+};
 use skep_client::{
     Context, Header, ResourceId, errors, live, reads,
     writes::{self, write_options},
@@ -60,14 +66,20 @@ pub(super) struct Creator<'a> {
     restore: Restore<'a>,
     /// The new uids of the objects that are in the cluster, by their uids in the backup.
     uids: BTreeMap<String, Value>,
+    /// The uids that come back with their objects, so that dependents can name them from the start.
+    kept_uids: BTreeSet<String>,
     /// The objects that existed, and differ from the backup.
     differing: Vec<String>,
 }
 
 impl<'a> Creator<'a> {
-    pub(super) fn new(restore: Restore<'a>) -> Self {
+    pub(super) fn new(restore: Restore<'a>, planned: &[Restored<'_>]) -> Self {
+        let custom = planned
+            .iter()
+            .filter(|object| object.is_custom() && restore.format >= COUNTERPARTS_SINCE);
         Self {
             restore,
+            kept_uids: custom.map(|object| object.uid().to_owned()).collect(),
             uids: BTreeMap::new(),
             differing: Vec::new(),
         }
@@ -140,6 +152,11 @@ impl<'a> Creator<'a> {
                     if errors::is_not_found(&error)
                         && (["Job", "Pod"].contains(&object.kind())
                             || REVISIONS.contains(&object.kind())) => {}
+                // An operator may clean up while its own object is missing.
+                Err(error) if errors::is_not_found(&error) && self.awaits_operator(stage) => ctx.warn(format_args!(
+                    "a program has deleted {} during the restore; if it does not come back, repeat the command",
+                    title(object)
+                )),
                 Ok(Some(id)) => warn_of_changes(ctx, object, &id, &title(object), deadline).await,
                 Ok(None) => {}
                 Err(error) => done.fail(
@@ -148,6 +165,10 @@ impl<'a> Creator<'a> {
                 ),
             }
         }
+    }
+
+    fn awaits_operator(&self, stage: Stage) -> bool {
+        !self.kept_uids.is_empty() && stage <= Stage::Custom
     }
 
     pub(super) fn warn_of_differences(&self) {
@@ -180,6 +201,7 @@ impl<'a> Creator<'a> {
         if object.owners().next().is_some() {
             document["metadata"]["annotations"][LACKS_OWNERS] = "true".into();
         }
+        object.keep_identities(&mut document, &self.kept_uids);
         let counts = usize::from(!REVISIONS.contains(&object.kind()));
         let live = match writes::create(ctx, document, options).await {
             Ok(written) => {

@@ -6,7 +6,7 @@ pub(super) mod validating;
 
 use skep_state::State;
 
-use self::selection::Selection;
+pub(crate) use self::selection::Selection;
 use super::request::Request;
 
 /// The selections of all bound policies whose rules match a request.

@@ -15,7 +15,7 @@ use crate::{
         request::{Request, admission_request},
         text::{message, printable},
     },
-    failure::Failure,
+    failure::{Denial, Failure},
     outbound::{self, conversion::Converter},
     streams::Streams,
 };
@@ -115,10 +115,20 @@ fn admission_review(hook: &Hook, request: &Request<'_>, object: &Value, old: &Va
 
 impl WebhookResponse {
     fn of(response: &Value) -> Result<Self, String> {
+        let warnings = response["warnings"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter_map(Value::as_str);
+        let warnings = warnings
+            .take(WARNINGS_MAX)
+            .map(|text| printable(text, WARNING_CHARS_MAX).replace('\n', " "))
+            .collect();
         if response["allowed"] != true {
             return Ok(Self {
                 denial: Some(response["status"].clone()),
-                ..Self::default()
+                patch: None,
+                warnings,
             });
         }
         let decoded =
@@ -127,18 +137,10 @@ impl WebhookResponse {
             patch if patch.is_null() || patch == "" => Value::Null,
             patch => decoded(patch).ok_or("`response.patch` must be a JSON patch in base64")?,
         };
-        let warnings = response["warnings"]
-            .as_array()
-            .into_iter()
-            .flatten()
-            .filter_map(Value::as_str);
         Ok(Self {
             denial: None,
             patch: Some(patch).filter(|patch| !patch.is_null()),
-            warnings: warnings
-                .take(WARNINGS_MAX)
-                .map(|text| printable(text, WARNING_CHARS_MAX).replace('\n', " "))
-                .collect(),
+            warnings,
         })
     }
 
@@ -160,10 +162,15 @@ impl WebhookResponse {
             None => " without explanation".to_owned(),
         };
         let code = status["code"].as_u64().and_then(|code| u16::try_from(code).ok());
-        Err(Failure::Webhook {
+        let failure = Failure::Webhook {
             code: code.filter(|code| (400..600).contains(code)).unwrap_or(400),
             message: format!("admission webhook {webhook:?} denied the request{why}"),
-        })
+        };
+        Err(Failure::Denial(Box::new(Denial {
+            failure,
+            reason: status["reason"].as_str().unwrap_or_default().to_owned(),
+            warnings: self.warnings,
+        })))
     }
 
     /// The object after the response's patch; `None` if that changes nothing.

@@ -1,12 +1,15 @@
 //! Decides which webhooks a request concerns.
 
 use serde_json::Value;
-use skep_api::{Certificate, Kind, Object, ObjectKey, Secret, Service, Webhook};
+use skep_api::{EndpointSlice, Kind, Object, ObjectKey, Service, Webhook};
 use skep_state::State;
 
-use crate::dynamic_admission::{
-    matching::{labels, selects, selects_namespace, version},
-    request::Request,
+use crate::{
+    dynamic_admission::{
+        matching::{labels, selects, version},
+        request::Request,
+    },
+    outbound::injected_ca,
 };
 
 /// No webhook reviews these, so that any webhook can be removed.
@@ -14,9 +17,6 @@ const CONFIGURATIONS: [Kind; 2] = [
     Kind::MutatingWebhookConfiguration,
     Kind::ValidatingWebhookConfiguration,
 ];
-
-/// The annotation by which charts made for cert-manager name the Certificate of their webhooks.
-const CA_FROM: &str = "cert-manager.io/inject-ca-from";
 
 /// A webhook with a rule that matches a request.
 pub(crate) struct Hook {
@@ -68,19 +68,7 @@ fn webhooks(configuration: &Object) -> &[Webhook] {
 
 /// Looked up for each request, so that a new CA counts at once.
 fn with_ca(state: &State, configuration: &Object, mut webhook: Webhook) -> Webhook {
-    let ca = configuration
-        .meta()
-        .annotations
-        .get(CA_FROM)
-        .and_then(|reference| {
-            let (namespace, name) = reference.split_once('/')?;
-            let certificate = state.get::<Certificate>(&ObjectKey::new(namespace, name))?;
-            state
-                .get::<Secret>(&ObjectKey::new(namespace, &certificate.spec.secret_name))?
-                .data
-                .get(skep_server_certificates::CA)
-        });
-    if let Some(ca) = ca {
+    if let Some(ca) = injected_ca(state, configuration.meta()) {
         webhook.client_config.ca_bundle.clone_from(ca);
     }
     webhook
@@ -98,12 +86,7 @@ impl Hook {
         )
     }
 
-    /// Also true outside of namespaces.
-    pub(crate) fn selects_namespace(&self, state: &State, name: &str) -> bool {
-        selects_namespace(state, name, &self.webhook.namespace_selector)
-    }
-
-    /// True for the webhook's own Service, the pods that it selects and their workloads: a webhook that is down must not
+    /// True for the webhook's own Service and its endpoints, the pods that it selects and their workloads: a webhook that is down must not
     /// prevent its repair. Whoever may write those controls the webhook anyway.
     pub(crate) fn depends_on(&self, state: &State, request: &Request<'_>, new: &Value) -> bool {
         let reference = self.webhook.client_config.service.as_ref();
@@ -115,7 +98,8 @@ impl Hook {
             .map(|live| live.to_value());
         let object = live.as_ref().unwrap_or(new);
         let labels = match request.kind {
-            Kind::Service => return own.name == request.key.name,
+            Kind::Service | Kind::Endpoints => return own.name == request.key.name,
+            Kind::EndpointSlice => return labels(object).get(EndpointSlice::SERVICE_NAME) == Some(&own.name),
             Kind::Pod => labels(object),
             Kind::Deployment | Kind::ReplicaSet | Kind::StatefulSet | Kind::DaemonSet => {
                 labels(&object["spec"]["template"])

@@ -126,11 +126,17 @@ impl WakeFilter for Uids {
     }
 }
 
+/// The name under which webhooks see its writes.
+const NODE_AUTOSCALER: &str = "cluster-autoscaler";
+
 /// True if the changes were applied; then the events are recorded.
-async fn commit(replica: &Replica, transaction: Transaction) -> bool {
+async fn commit(autoscaling: &Autoscaling, controller: &str, transaction: Transaction) -> bool {
+    let replica = &autoscaling.replica;
     let (change, notes) = transaction.into_parts();
     if let Some(change) = change {
-        let outcomes = replica.propose("", vec![change]).await;
+        let outcomes =
+            crate::dynamic_admission::own_writes::propose(&autoscaling.streams, controller, vec![change])
+                .await;
         if !outcomes.is_ok_and(|outcomes| outcomes.iter().all(Result::is_ok)) {
             return false;
         }

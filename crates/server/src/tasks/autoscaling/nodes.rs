@@ -21,12 +21,17 @@ pub(super) async fn run(autoscaling: &Autoscaling) {
         let is_active = is_needed(&autoscaling.replica.view());
         // Also once without pools: nodes may still have the taint of a deleted one.
         let steps = pass(autoscaling, &mut observation, |autoscaler| autoscaler.advance());
-        let applied = join_all(steps.into_iter().map(|step| commit(&autoscaling.replica, step))).await;
+        let applied = join_all(
+            steps
+                .into_iter()
+                .map(|step| commit(autoscaling, super::NODE_AUTOSCALER, step)),
+        )
+        .await;
         if is_active && resize_at <= Instant::now() {
             let began = Instant::now();
             let decision = long(|| pass(autoscaling, &mut observation, |autoscaler| autoscaler.resize()));
             resize_at = began + RESIZE_EVERY.max(began.elapsed() * REST_FACTOR);
-            commit(&autoscaling.replica, decision).await;
+            commit(autoscaling, super::NODE_AUTOSCALER, decision).await;
         }
         sleep(ADVANCE_EVERY).await;
         if !is_active && applied.is_empty() && !is_needed(&autoscaling.replica.view()) {

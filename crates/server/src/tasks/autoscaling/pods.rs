@@ -37,7 +37,8 @@ pub(super) async fn run(autoscaling: Arc<Autoscaling>, uid: String) {
             };
             let mut next = history.clone();
             if commit(
-                &autoscaling.replica,
+                &autoscaling,
+                "horizontal-pod-autoscaler",
                 evaluate(&autoscaling.usage, &current, &answers, tick - began, &mut next),
             )
             .await

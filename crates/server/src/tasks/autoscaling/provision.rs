@@ -111,7 +111,12 @@ impl Cluster for PoolCluster {
             only_if: Precondition::of(&object),
             ..Change::update_status(object)
         }];
-        Ok(commit(&self.autoscaling.replica, Transaction { changes, events }).await)
+        Ok(commit(
+            &self.autoscaling,
+            super::NODE_AUTOSCALER,
+            Transaction { changes, events },
+        )
+        .await)
     }
 
     fn node(&self, id: &str) -> Option<Node> {

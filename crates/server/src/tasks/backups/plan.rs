@@ -19,6 +19,7 @@ pub(super) struct Plan {
     /// By name.
     pub images: Vec<String>,
     pub left_out: Vec<String>,
+    pub saved_apart: Vec<String>,
     /// The data of the last good backup that is gone, or no longer selected.
     pub dropped: Vec<String>,
     pub errors: Vec<String>,
@@ -145,6 +146,7 @@ impl Plan {
             });
         Self {
             groups: groups.collect(),
+            saved_apart: inventory.saved_apart(&sources),
             images,
             left_out,
             dropped,

@@ -247,6 +247,7 @@ impl<'a> Run<'a> {
         attempt.bytes = writer.total().bytes;
         attempt.new_bytes = writer.total().new_bytes;
         attempt.left_out = shortened(tally.left_out, NAMES_SHOWN);
+        attempt.saved_apart = shortened(plan.saved_apart, NAMES_SHOWN);
         attempt.dropped = shortened(tally.dropped, NAMES_SHOWN);
         self.failed = (tally.errors.len() == of_namespaces).then_some(tally.failed);
         self.errors = tally.errors;

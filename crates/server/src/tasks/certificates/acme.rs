@@ -21,14 +21,14 @@ use skep_state::{Change, State};
 use tonic::Status;
 
 use super::{http01::OnNodes, orders::Orders, record};
-use crate::{network::Network, replica::Replica};
+use crate::{network::Network, streams::Streams};
 
 /// Uses the issuer's account, or registers one and keeps its key in the secret named.
 ///
 /// # Errors
 /// A message with the remedy.
 pub(super) async fn enter(
-    replica: &Replica,
+    streams: &Arc<Streams>,
     state: &State,
     issuer: AnyIssuer<'_>,
 ) -> Result<AcmeIssuerStatus, String> {
@@ -41,13 +41,14 @@ pub(super) async fn enter(
                 PrivateKey::generate(PrivateKeyAlgorithm::ECDSA, 256).map_err(|error| error.to_string())?;
             let key = key.pem(PrivateKeyEncoding::PKCS8);
             let account = login(state, &server, issuer, spec, &key).await?;
-            keep(replica, state, issuer, spec, &key).await?;
+            keep(streams, state, issuer, spec, &key).await?;
             account
         }
     };
     Ok(AcmeIssuerStatus {
         uri: account.id().to_owned(),
         last_registered_email: spec.email.clone(),
+        ..AcmeIssuerStatus::default()
     })
 }
 
@@ -78,7 +79,7 @@ pub(super) async fn order(
     };
     let proofs = Proofs::new(&orders.dns01, spec, certificate, secret).map_err(|error| error.to_string())?;
     let account = login(state, &server, issuer, spec, &key).await?;
-    let answers = OnNodes::new(network);
+    let answers = OnNodes::new(network, &orders.streams);
     // Only a certificate that the server has shown to know.
     let advice = orders.renewals.get(&certificate.metadata.key());
     let replaces = advice
@@ -145,7 +146,7 @@ fn text(secret: &Secret, key: &ObjectKey, name: &str) -> Result<String, String> 
 }
 
 async fn keep(
-    replica: &Replica,
+    streams: &Arc<Streams>,
     state: &State,
     issuer: AnyIssuer<'_>,
     spec: &AcmeIssuer,
@@ -167,7 +168,7 @@ async fn keep(
         r#type: OPAQUE_SECRET.to_owned(),
         ..Secret::default()
     };
-    let written = record::write(replica, vec![Change::create(secret)], &[]).await;
+    let written = record::write(streams, vec![Change::create(secret)], &[]).await;
     let outcome = written
         .map_err(|failure| Status::from(failure).message().to_owned())?
         .pop();

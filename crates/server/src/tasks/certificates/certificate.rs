@@ -3,29 +3,29 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use skep_api::{
-    Certificate, CertificateSpec, CertificateStatus, ObjectKey, PrivateKeyAlgorithm,
-    PrivateKeyRotationPolicy, Secret, Time,
+    Certificate, CertificateSpec, CertificateStatus, Counterpart, ObjectKey, PrivateKeyAlgorithm, Secret,
+    Time,
 };
 use skep_controllers::{
     EventNote,
     certificates::{
         AnyIssuer, COMPONENT, Content, ExistingSecret, Step, TLS_SECRET, acme_names, check_issued, failed,
-        filled, issued, issuing, key_of, labelled, next, next_try, status,
+        filled, issued, issuing, keeps_key, key_of, labelled, left_to_cert_manager, next, next_try,
+        state_key, status,
     },
     status_change,
 };
-use skep_server_certificates::{
-    Authority, Issued, KEY, PrivateKey, acme::CertificateId, csr, entry, read, self_signed,
-};
+use skep_server_certificates::{Issued, KEY, PrivateKey, acme::CertificateId, csr, entry, read, self_signed};
 use skep_state::{Change, Refusal, State};
 use tonic::Status;
 
 use super::{
     acme,
+    issuer::authority,
     orders::{self, Order, Orders},
-    record,
+    record, requests,
 };
-use crate::{blocking::long, clock::now, failure::Failure, network::Network, replica::Replica};
+use crate::{blocking::long, clock::now, failure::Failure, network::Network, streams::Streams};
 
 /// The most attempts to write an object that others change at the same time.
 const ATTEMPTS: u32 = 8;
@@ -52,6 +52,24 @@ pub(super) async fn reconcile(
         certificate.status.last_failure_time = None;
     }
     let mut found = find(&state, &certificate);
+    let content = found.as_ref().and_then(|found| found.content.as_ref().ok());
+    // Not reviewed: cert-manager's own webhook may not run yet, and its controller may start any moment.
+    if let Some(change) = content.and_then(|content| state_key(&state, stored, content)) {
+        network
+            .replica
+            .propose("", vec![change])
+            .await?
+            .pop()
+            .transpose()?;
+    }
+    if state.is_handed_over(Counterpart::CertManager) {
+        orders.renewals.forget(key);
+        let left = found.and_then(|found| left_to_cert_manager(found.secret));
+        record::write(&orders.streams, Vec::from_iter(left.map(Change::update)), &[]).await?;
+        return requests::sign(&orders.streams, &state, stored)
+            .await
+            .map(|()| None);
+    }
     let ask_at = advise(orders, &state, &certificate, found.as_mut(), is_changed).await;
     let step = next(&state, &certificate, found.as_ref(), now());
     if let Step::Issue(why) = &step {
@@ -69,7 +87,7 @@ pub(super) async fn reconcile(
     let report = |current: &Certificate| status(current, found.as_ref(), &step, now());
     if let (Step::Keep(_), Some(found)) = (&step, &found) {
         let changes = Vec::from_iter(labelled(stored, found.secret).map(Change::update));
-        record::write(&network.replica, changes, &[]).await?;
+        record::write(&orders.streams, changes, &[]).await?;
     }
     if report(&certificate) != stored.status {
         let mut notes = Vec::new();
@@ -79,7 +97,7 @@ pub(super) async fn reconcile(
         {
             notes.push(EventNote::warning(stored, COMPONENT, reason, message));
         }
-        write_status(&network.replica, &certificate, report, &notes).await?;
+        write_status(&orders.streams, &certificate, report, &notes).await?;
     }
     Ok(match step {
         Step::Keep(at) => ask_at.into_iter().chain([at]).min(),
@@ -117,21 +135,6 @@ async fn advise(
     Some(schedule.ask_at())
 }
 
-/// The CA that an issuer signs with.
-///
-/// # Errors
-/// If the issuer has no usable CA.
-pub(super) fn authority(state: &State, issuer: AnyIssuer<'_>) -> Result<Authority, String> {
-    let ca = issuer.spec().ca.as_ref().ok_or("it has no CA")?;
-    let key = issuer.secret(state, &ca.secret_name);
-    let Some(secret) = state.get::<Secret>(&key) else {
-        return Err(format!(
-            "there is no secret {key}: create it, with the CA's certificate in tls.crt and its key in tls.key"
-        ));
-    };
-    Authority::read(secret, now()).map_err(|error| format!("secret {key}: {error}"))
-}
-
 async fn issue(
     network: &Arc<Network>,
     (orders, waiting): (&Orders, Option<Order>),
@@ -146,13 +149,13 @@ async fn issue(
     if waiting.is_none() && (issuer.spec().acme.is_some() || algorithm == PrivateKeyAlgorithm::RSA) {
         let report = |current: &Certificate| issuing(current, why, now());
         let note = EventNote::normal(certificate, COMPONENT, "Issuing", why);
-        write_status(&network.replica, certificate, report, &[note]).await?;
+        write_status(&orders.streams, certificate, report, &[note]).await?;
     }
     let outcome = match make(network, (orders, waiting), state, certificate, issuer, found).await {
         Ok(None) => return Ok(Some(now().plus(orders::PAUSE))),
         Ok(Some((entries, content))) => {
             let id = CertificateId::of(&filled(certificate, None, entries.clone()));
-            let stored = store(&network.replica, certificate, entries).await;
+            let stored = store(&orders.streams, certificate, entries).await;
             if let Some(id) = id.filter(|_| content.is_acme && stored.is_ok()) {
                 orders.renewals.issued(certificate.metadata.key(), id);
             }
@@ -179,28 +182,30 @@ async fn issue(
         Ok(content) => Some(content.renew_at(&certificate.spec)),
         Err(_) => next_try(&report(certificate)),
     };
-    write_status(&network.replica, certificate, report, &[note]).await?;
+    write_status(&orders.streams, certificate, report, &[note]).await?;
     Ok(again_at)
 }
 
 /// Retries a conflict at once: another run would not know of an issuance or its failure, and would ask the issuer again.
 async fn write_status(
-    replica: &Replica,
+    streams: &Arc<Streams>,
     seen: &Certificate,
     report: impl Fn(&Certificate) -> CertificateStatus,
     mut notes: &[EventNote],
 ) -> Result<(), Failure> {
     let key = seen.metadata.key();
     for _ in 0..ATTEMPTS {
-        let state = replica.read(false).await?;
+        let state = streams.replica.read(false).await?;
         let stored = state.get::<Certificate>(&key);
         let Some(stored) = stored.filter(|stored| stored.metadata.uid == seen.metadata.uid) else {
             return Ok(());
         };
         let change = rebased(seen, stored, &report);
-        let outcomes = record::write(replica, vec![change], std::mem::take(&mut notes)).await?;
-        if !matches!(outcomes.first(), Some(Err(Refusal::Conflict { .. }))) {
-            return Ok(());
+        let outcomes = record::write(streams, vec![change], std::mem::take(&mut notes)).await?;
+        match outcomes.into_iter().next() {
+            Some(Err(Refusal::Conflict { .. })) => {}
+            Some(Err(refusal @ Refusal::Invalid(_))) => return Err(refusal.into()),
+            _ => return Ok(()),
         }
     }
     Err(Failure::Stale(format!("certificate {key} keeps changing")))
@@ -262,15 +267,9 @@ async fn make(
     Ok(Some((entries, content)))
 }
 
-/// The present key, if it stays.
+/// The present key, if it stays. Beside a certificate, `next` has checked that it fits the spec.
 fn kept_key(spec: &CertificateSpec, found: &ExistingSecret<'_>) -> Option<PrivateKey> {
-    let policy = spec.private_key.as_ref()?.rotation_policy;
-    let is_kept = policy == Some(PrivateKeyRotationPolicy::Never);
-    let fits = found
-        .content
-        .as_ref()
-        .is_ok_and(|content| content.key == key_of(spec));
-    let text = entry(found.secret, KEY).ok().filter(|_| is_kept && fits)?;
+    let text = entry(found.secret, KEY).ok().filter(|_| keeps_key(spec))?;
     PrivateKey::from_pem(&text).ok()
 }
 
@@ -286,14 +285,14 @@ async fn next_key(spec: &CertificateSpec, found: Option<&ExistingSecret<'_>>) ->
 
 /// Puts the entries into the Certificate's secret.
 async fn store(
-    replica: &Replica,
+    streams: &Arc<Streams>,
     certificate: &Certificate,
     entries: BTreeMap<String, String>,
 ) -> Result<(), String> {
     let key = ObjectKey::new(&certificate.metadata.namespace, &certificate.spec.secret_name);
     let message_of = |failure: Failure| Status::from(failure).message().to_owned();
     for _ in 0..ATTEMPTS {
-        let state = replica.read(false).await.map_err(message_of)?;
+        let state = streams.replica.read(false).await.map_err(message_of)?;
         let present = state.get::<Secret>(&key);
         if present.is_some_and(|present| present.r#type != TLS_SECRET) {
             break;
@@ -304,7 +303,7 @@ async fn store(
         } else {
             Change::create(secret)
         };
-        let outcome = record::write(replica, vec![change], &[])
+        let outcome = record::write(streams, vec![change], &[])
             .await
             .map_err(message_of)?
             .pop();

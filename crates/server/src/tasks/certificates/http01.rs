@@ -11,7 +11,7 @@ use skep_sys::Locked;
 use tonic::Status;
 
 use super::record;
-use crate::{failure::Failure, network::Network, replica::Replica};
+use crate::{failure::Failure, network::Network, streams::Streams};
 
 /// The namespace of the ConfigMaps.
 const NAMESPACE: &str = "kube-system";
@@ -21,13 +21,15 @@ const PREFIX: &str = "acme-challenge-";
 /// The answers of an order.
 pub(super) struct OnNodes {
     network: Arc<Network>,
+    streams: Arc<Streams>,
     made: Mutex<Vec<Arc<Object>>>,
 }
 
 impl OnNodes {
-    pub(super) fn new(network: &Arc<Network>) -> Self {
+    pub(super) fn new(network: &Arc<Network>, streams: &Arc<Streams>) -> Self {
         Self {
             network: network.clone(),
+            streams: streams.clone(),
             made: Mutex::default(),
         }
     }
@@ -35,13 +37,13 @@ impl OnNodes {
     /// Removes them.
     pub(super) async fn withdraw(self) {
         let made = self.made.into_inner().expect("no holder panics");
-        remove(&self.network.replica, deletions(made.iter())).await;
+        remove(&self.streams, deletions(made.iter())).await;
     }
 
     async fn try_publish(&self, answers: &[ChallengeResponse]) -> Result<(), Failure> {
         let changes = answers.iter().map(|answer| Change::create(map(answer))).collect();
         let mut revision = 0;
-        for outcome in record::write(&self.network.replica, changes, &[]).await? {
+        for outcome in record::write(&self.streams, changes, &[]).await? {
             let applied = outcome?;
             revision = applied.revision;
             self.made.locked().push(applied.object);
@@ -60,9 +62,9 @@ impl Http01Solver for OnNodes {
 }
 
 /// Removes what an earlier leader has left behind.
-pub(super) async fn clear(replica: &Replica) {
+pub(super) async fn clear(streams: &Arc<Streams>) {
     let left = {
-        let state = replica.state();
+        let state = streams.replica.state();
         let maps = state.objects(Kind::ConfigMap, Some(NAMESPACE));
         let is_answer = |map: &&Arc<Object>| {
             let meta = map.meta();
@@ -70,7 +72,7 @@ pub(super) async fn clear(replica: &Replica) {
         };
         deletions(maps.filter(is_answer))
     };
-    remove(replica, left).await;
+    remove(streams, left).await;
 }
 
 fn deletions<'a>(maps: impl Iterator<Item = &'a Arc<Object>>) -> Vec<Change> {
@@ -78,8 +80,8 @@ fn deletions<'a>(maps: impl Iterator<Item = &'a Arc<Object>>) -> Vec<Change> {
         .collect()
 }
 
-async fn remove(replica: &Replica, deletions: Vec<Change>) {
-    if let Err(failure) = record::write(replica, deletions, &[]).await {
+async fn remove(streams: &Arc<Streams>, deletions: Vec<Change>) {
+    if let Err(failure) = record::write(streams, deletions, &[]).await {
         let why = Status::from(failure);
         tracing::warn!(why = why.message(), "cannot delete ACME challenge responses");
     }

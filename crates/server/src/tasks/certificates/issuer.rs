@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use skep_api::{Condition, ConditionStatus, Kind, ObjectKey, ObjectMeta, Secret, Time};
+use skep_api::{Condition, ConditionStatus, Counterpart, Kind, ObjectKey, ObjectMeta, Secret, Time};
 use skep_controllers::{
     certificates::{AnyIssuer, OWN_CA, TLS_SECRET, issuer_status, issuer_warning},
     status_change,
@@ -10,8 +10,8 @@ use skep_controllers::{
 use skep_server_certificates::Authority;
 use skep_state::{Change, Refusal, State};
 
-use super::{acme, certificate::authority, record};
-use crate::{clock::now, failure::Failure, replica::Replica};
+use super::{acme, record};
+use crate::{clock::now, failure::Failure, replica::Replica, streams::Streams};
 
 /// The shortest and the longest backoff before an ACME request is retried.
 const PAUSES: (Duration, Duration) = (Duration::from_secs(30), Duration::from_secs(3600));
@@ -21,16 +21,20 @@ const ID_CHARS: usize = 8;
 
 /// Checks whether an issuer can sign, and records that in its status; returns when to requeue it.
 pub(super) async fn reconcile(
-    replica: &Arc<Replica>,
+    streams: &Arc<Streams>,
     kind: Kind,
     key: &ObjectKey,
 ) -> Result<Option<Time>, Failure> {
+    let replica = &streams.replica;
     let mut state = replica.read(false).await?;
     if let Some(secret) = missing_ca(replica, &state, kind, key)? {
-        record::write(replica, vec![Change::create(secret)], &[]).await?;
+        record::write(streams, vec![Change::create(secret)], &[]).await?;
         state = replica.read(false).await?;
     }
-    let Some(issuer) = AnyIssuer::get(&state, kind, key).filter(|issuer| !issuer.meta().is_deleting()) else {
+    let is_served = |issuer: &AnyIssuer<'_>| {
+        !issuer.meta().is_deleting() && !state.is_handed_over(Counterpart::CertManager)
+    };
+    let Some(issuer) = AnyIssuer::get(&state, kind, key).filter(is_served) else {
         return Ok(None);
     };
     let mut account = None;
@@ -38,7 +42,7 @@ pub(super) async fn reconcile(
     let outcome = if let Some(problem) = issuer.problem(&state) {
         Err(problem)
     } else if issuer.spec().acme.is_some() {
-        let entered = acme::enter(replica, &state, issuer).await;
+        let entered = acme::enter(streams, &state, issuer).await;
         if entered.is_err() {
             again_at = Some(now().plus(pause(issuer)));
         }
@@ -57,18 +61,18 @@ pub(super) async fn reconcile(
         Ok("certificates are signed with their own keys".to_owned())
     };
     let readiness = outcome.as_ref().map(String::as_str).map_err(String::as_str);
-    let mut status = issuer_status(issuer.status(), readiness, now());
+    let mut status = issuer_status(issuer, readiness, now());
     if account.is_some() {
         status.acme = account;
     }
     if status != *issuer.status() {
         let notes = outcome.err().map(|problem| issuer_warning(issuer, &problem));
         let change = status_change(issuer.with_status(status));
-        let written = record::write(replica, vec![change], notes.as_slice())
+        let written = record::write(streams, vec![change], notes.as_slice())
             .await?
             .pop();
-        if let Some(Err(race @ Refusal::Conflict { .. })) = written {
-            return Err(race.into());
+        if let Some(Err(refusal @ (Refusal::Conflict { .. } | Refusal::Invalid(_)))) = written {
+            return Err(refusal.into());
         }
     }
     Ok(again_at)
@@ -110,4 +114,19 @@ fn missing_ca(
         r#type: TLS_SECRET.to_owned(),
         ..Secret::default()
     }))
+}
+
+/// The CA that an issuer signs with.
+///
+/// # Errors
+/// If the issuer has no usable CA.
+pub(super) fn authority(state: &State, issuer: AnyIssuer<'_>) -> Result<Authority, String> {
+    let ca = issuer.spec().ca.as_ref().ok_or("it has no CA")?;
+    let key = issuer.secret(state, &ca.secret_name);
+    let Some(secret) = state.get::<Secret>(&key) else {
+        return Err(format!(
+            "there is no secret {key}: create it, with the CA's certificate in tls.crt and its key in tls.key"
+        ));
+    };
+    Authority::read(secret, now()).map_err(|error| format!("secret {key}: {error}"))
 }

@@ -10,6 +10,7 @@ mod issuer;
 mod orders;
 mod record;
 mod renewals;
+mod requests;
 mod wakes;
 
 use std::{sync::Arc, time::Duration};
@@ -22,6 +23,7 @@ use crate::{
     failure::Failure,
     network::Network,
     shares::Quota,
+    streams::Streams,
     tasks::{
         queue::{KeyedQueue, Requeue},
         runner::Task,
@@ -36,11 +38,11 @@ pub(super) struct Certificates {
 
 impl Certificates {
     /// Removes the answers to ACME challenges that an earlier leader has left.
-    pub(super) async fn start(network: Arc<Network>, dns01: Settings) -> Self {
-        http01::clear(&network.replica).await;
+    pub(super) async fn start(network: Arc<Network>, streams: Arc<Streams>, dns01: Settings) -> Self {
+        http01::clear(&streams).await;
         Self {
             network,
-            orders: Orders::new(Dns01::new(dns01)),
+            orders: Orders::new(streams, Dns01::new(dns01)),
             changed: Changed::default(),
         }
     }
@@ -67,7 +69,7 @@ impl Task for Certificates {
             (Kind::Certificate, key) => {
                 certificate::reconcile(&self.network, &self.orders, &key, is_changed).await?
             }
-            (kind, key) => issuer::reconcile(&self.network.replica, kind, &key).await?,
+            (kind, key) => issuer::reconcile(&self.orders.streams, kind, &key).await?,
         };
         Ok(again_at.map_or(Requeue::OnChange, Requeue::At))
     }

@@ -15,6 +15,7 @@ use skep_sys::Locked;
 use tokio::time::Instant;
 
 use super::renewals::Renewals;
+use crate::streams::Streams;
 
 /// How long one run waits for a signature, and keeps other Certificates waiting.
 const WAIT: Duration = Duration::from_secs(10);
@@ -26,6 +27,7 @@ const AGE_MAX: Duration = Duration::from_secs(24 * 3600);
 
 /// The state that a leader's ACME orders share.
 pub(super) struct Orders {
+    pub(super) streams: Arc<Streams>,
     pub(super) dns01: Arc<Dns01>,
     pub(super) renewals: Renewals,
     waiting: Mutex<HashMap<ObjectKey, Order>>,
@@ -58,8 +60,9 @@ impl Order {
 }
 
 impl Orders {
-    pub(super) fn new(dns01: Arc<Dns01>) -> Self {
+    pub(super) fn new(streams: Arc<Streams>, dns01: Arc<Dns01>) -> Self {
         Self {
+            streams,
             dns01,
             renewals: Renewals::default(),
             waiting: Mutex::default(),

@@ -5,13 +5,15 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use skep_api::{Certificate, ClusterIssuer, Issuer, Kind, Object, ObjectKey, Resource, StringMap};
+use skep_api::{Certificate, ClusterIssuer, Counterpart, Issuer, Kind, Object, ObjectKey, Resource};
 use skep_controllers::certificates::AnyIssuer;
 use skep_net_gateway::GatewayKind;
-use skep_state::{State, StateEvent};
+use skep_state::{Handover, State, StateEvent};
 use skep_sys::Locked;
 
 use crate::tasks::queue::WakeFilter;
+
+const KINDS: [Kind; 3] = [Kind::Issuer, Kind::ClusterIssuer, Kind::Certificate];
 
 type Name = (Kind, ObjectKey);
 
@@ -34,8 +36,8 @@ impl WakeFilter for Changed {
     type Key = Name;
 
     fn all(&self, state: &State) -> Vec<Name> {
-        let kinds = [Kind::Issuer, Kind::ClusterIssuer, Kind::Certificate].into_iter();
-        kinds
+        KINDS
+            .into_iter()
             .flat_map(|kind| state.objects(kind, None).map(move |object| (kind, object.key())))
             .collect()
     }
@@ -58,15 +60,36 @@ impl Woken {
     fn wake_for(&mut self, state: &State, event: &StateEvent) {
         let generation = |object: &Arc<Object>| object.meta().generation;
         let is_changed = event.before.as_ref().map(generation) != event.after.as_ref().map(generation);
+        let is_by_client = event.author.is_some();
         match event.kind {
+            _ if concerns_cert_manager(event) => {
+                for kind in KINDS {
+                    state
+                        .objects(kind, None)
+                        .for_each(|object| self.wake(kind, object.key(), false));
+                }
+            }
+            Kind::Custom(_) if event.kind.as_str() == super::requests::KIND => {
+                if let Some(owner) = event
+                    .after
+                    .as_ref()
+                    .and_then(|request| request.meta().controller())
+                {
+                    self.wake(
+                        Kind::Certificate,
+                        ObjectKey::new(&event.key.namespace, &owner.name),
+                        false,
+                    );
+                }
+            }
             Kind::Certificate if is_changed => self.wake(event.kind, (*event.key).clone(), true),
-            // Labels select solvers.
-            Kind::Certificate if labels(event.before.as_deref()) != labels(event.after.as_deref()) => {
+            // Labels select solvers, and another program may have written the status.
+            Kind::Certificate if is_by_client => {
                 self.wake(event.kind, (*event.key).clone(), false);
             }
             Kind::Issuer | Kind::ClusterIssuer => {
-                if is_changed {
-                    self.wake(event.kind, (*event.key).clone(), true);
+                if is_changed || is_by_client {
+                    self.wake(event.kind, (*event.key).clone(), is_changed);
                 }
                 self.wake_certificates(state, event.kind, &event.key, is_changed);
             }
@@ -141,8 +164,10 @@ fn is_gateway_or_class(kind: Kind) -> bool {
     )
 }
 
-fn labels(object: Option<&Object>) -> Option<&StringMap> {
-    object.map(|object| &object.meta().labels)
+fn concerns_cert_manager(event: &StateEvent) -> bool {
+    let is_other_definition = event.kind == Kind::CustomResourceDefinition
+        && Some(event.key.name.as_str()) != Counterpart::CertManager.definition();
+    Handover::concerns(event) && !is_other_definition
 }
 
 fn data(object: Option<&Object>) -> Option<&BTreeMap<String, String>> {

@@ -1,8 +1,8 @@
 //! The leader's loop: runs controllers and scheduler for what has changed, and writes their changes in one entry.
 
+mod admission;
 mod entry;
 mod incident;
-mod pod_admission;
 mod term;
 mod watchdog;
 
@@ -10,12 +10,12 @@ use std::sync::Arc;
 
 use skep_controllers::incidents::Cause;
 
-pub(crate) use self::pod_admission::PodAdmission;
+pub(crate) use self::admission::Admission;
 pub(super) use self::term::run;
 use super::journal::{Journal, Line};
 use crate::{agent_registry::Agents, replica::Replica, write::Writer};
 
-/// The handles of the controllers' loop: the leases of nodes, and admission for the pods that it creates.
+/// The handles of the controllers' loop: the leases of nodes, and admission for its writes.
 pub(crate) struct Controllers {
     pub replica: Arc<Replica>,
     pub agents: Arc<Agents>,

@@ -12,7 +12,7 @@ use crate::{
     clock::now,
     stamp::stamp_new,
     tasks::{
-        controllers::{Controllers, PodAdmission},
+        controllers::{Admission, Controllers},
         journal::Journal,
     },
 };
@@ -25,7 +25,7 @@ struct Term {
     began: Instant,
     manager: Manager,
     entries: Entries,
-    admission: PodAdmission,
+    admission: Admission,
 }
 
 /// Runs a term until dropped. `None` if a step hangs: it is set aside, and the next term goes on without it.
@@ -74,7 +74,7 @@ pub(crate) async fn run(controllers: &Arc<Controllers>, journal: &Arc<Journal>) 
 impl Term {
     fn new(controllers: Arc<Controllers>, manager: Manager) -> Self {
         Self {
-            admission: PodAdmission::new(controllers.writer.clone()),
+            admission: Admission::new(controllers.writer.clone()),
             controllers,
             began: Instant::now(),
             manager,

@@ -14,21 +14,20 @@ use self::sync::{RETRY_MIN, SyncOutcome};
 use crate::{
     clock::{StepDetector, now, until},
     failure::Failure,
-    replica::Replica,
     shares::Quota,
     streams::Streams,
     tasks::runner::{Queue, Task},
 };
 
 pub(super) struct SecretSync {
-    replica: Arc<Replica>,
+    streams: Arc<Streams>,
     sources: Sources,
 }
 
 impl SecretSync {
     pub(super) fn new(streams: &Arc<Streams>, local: LocalSources) -> Self {
         Self {
-            replica: streams.replica.clone(),
+            streams: streams.clone(),
             sources: Sources::new(local, Box::new(transport::Outbound(streams.clone()))),
         }
     }
@@ -49,7 +48,7 @@ impl Task for SecretSync {
     }
 
     async fn reconcile(&self, (kind, key): (Kind, ObjectKey)) -> Result<SyncOutcome, Failure> {
-        sync::reconcile_secret(&self.replica, &self.sources, kind, &key).await
+        sync::reconcile_secret(&self.streams, &self.sources, kind, &key).await
     }
 }
 

@@ -1,16 +1,18 @@
 //! One turn of one object. A turn that finds nothing new writes nothing.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use skep_api::{
     Condition, ConditionStatus, CustomObject, EventType, ExternalSecret, Kind, Object, ObjectKey, Resource,
-    SealedSecret, Secret, SecretSyncStatus, SecretTemplate, duration, secret_operators::OperatorKind,
+    SealedSecret, Secret, SecretSyncStatus, SecretTemplate, duration,
 };
 use skep_controllers::{EventNote, events, status_change};
 use skep_server_secrets::{Data, KeyRing, Sources, operators, secret_change};
 use skep_state::{Change, Outcome, Refusal, State};
 
-use crate::{blocking, clock::now, failure::Failure, replica::Replica, stamp::stamp_new};
+use crate::{
+    blocking, clock::now, dynamic_admission::own_writes, failure::Failure, stamp::stamp_new, streams::Streams,
+};
 
 const COMPONENT: &str = "secret-controller";
 const READY: &str = "Ready";
@@ -35,21 +37,21 @@ trait Generator: Resource {
 }
 
 pub(super) async fn reconcile_secret(
-    replica: &Replica,
+    streams: &Arc<Streams>,
     sources: &Sources,
     kind: Kind,
     key: &ObjectKey,
 ) -> Result<SyncOutcome, Failure> {
-    let state = replica.read(false).await?;
+    let state = streams.replica.read(false).await?;
     let object = state
         .object(kind, key)
         .filter(|object| !object.meta().is_deleting());
     match object.map(|object| &**object) {
-        Some(Object::Secret(secret)) => remind(replica, secret).await,
+        Some(Object::Secret(secret)) => remind(streams, secret).await,
         Some(Object::ExternalSecret(external)) => {
             let data = sources.fetch(&state, external).await;
             let data = data.map_err(|error| ("SourceFailed", error.to_string()));
-            let mut done = sync(replica, &**external, data).await?;
+            let mut done = sync(streams, &**external, data).await?;
             done.again_in = done.again_in.into_iter().chain([external.spec.interval()]).min();
             Ok(done)
         }
@@ -58,28 +60,28 @@ pub(super) async fn reconcile_secret(
             let copy = sealed.clone();
             let data = blocking::spawn(move || ring.open(&copy)).await?;
             sync(
-                replica,
+                streams,
                 &**sealed,
                 data.map_err(|error| ("UnsealFailed", error.to_string())),
             )
             .await
         }
-        Some(Object::Custom(custom)) => Box::pin(sync_for_operator(replica, sources, &state, custom)).await,
+        Some(Object::Custom(custom)) => Box::pin(sync_for_operator(streams, sources, &state, custom)).await,
         _ => Ok(SyncOutcome::default()),
     }
 }
 
 async fn sync<G: Generator>(
-    replica: &Replica,
+    streams: &Arc<Streams>,
     owner: &G,
     data: Result<Data, Problem>,
 ) -> Result<SyncOutcome, Failure> {
-    let state = replica.state();
+    let state = streams.replica.state();
     if state.get::<G>(&owner.key()) != Some(owner) {
         return Err(Failure::Stale("it has changed meanwhile".to_owned()));
     }
     let stored = match data {
-        Ok(data) => store(replica, &state, owner, &data).await?,
+        Ok(data) => store(streams, &state, owner, &data).await?,
         Err(problem) => Err(problem),
     };
     let mut reported = owner.clone();
@@ -95,7 +97,7 @@ async fn sync<G: Generator>(
             .is_some()
             .then(|| EventNote::warning(owner, COMPONENT, reason, message)),
     };
-    write_status(replica, change, note).await?;
+    write_status(streams, change, note).await?;
     Ok(SyncOutcome {
         again_in: stored.is_err().then(|| unchanged_for.clamp(RETRY_MIN, RETRY_MAX)),
         written: stored.ok().flatten(),
@@ -104,26 +106,26 @@ async fn sync<G: Generator>(
 
 /// Writes the Secret if it differs; returns the revision of that write.
 async fn store(
-    replica: &Replica,
+    streams: &Arc<Streams>,
     state: &State,
     owner: &impl Generator,
     data: &Data,
 ) -> Result<Result<Option<u64>, Problem>, Failure> {
     let change = secret_change(state, &owner.clone().into_object(), owner.template(), data);
-    let written = write_secret(replica, change.map_err(|error| error.to_string())).await?;
+    let written = write_secret(streams, change.map_err(|error| error.to_string())).await?;
     Ok(written.map_err(|message| ("SecretRefused", message)))
 }
 
 /// A lost race is a failure, which is retried; any other refusal is a problem to report.
 async fn write_secret(
-    replica: &Replica,
+    streams: &Arc<Streams>,
     change: Result<Option<Change>, String>,
 ) -> Result<Result<Option<u64>, String>, Failure> {
     let change = match change {
         Ok(change) => change,
         Err(problem) => return Ok(Err(problem)),
     };
-    match write(replica, change, None).await?.transpose() {
+    match write(streams, change, None).await?.transpose() {
         Ok(applied) => Ok(Ok(applied.map(|applied| applied.revision))),
         Err(race @ (Refusal::Conflict { .. } | Refusal::AlreadyExists { .. } | Refusal::NotFound { .. })) => {
             Err(race.into())
@@ -134,24 +136,29 @@ async fn write_secret(
 
 /// Syncs an object of External Secrets Operator or Sealed Secrets.
 async fn sync_for_operator(
-    replica: &Replica,
+    streams: &Arc<Streams>,
     sources: &Sources,
     state: &State,
     object: &CustomObject,
 ) -> Result<SyncOutcome, Failure> {
-    let Some(kind) = OperatorKind::served(state.catalog(), object.kind) else {
-        return Ok(SyncOutcome::default());
+    let Some(kind) = state.served_operator_kind(object.kind) else {
+        let written = write_secret(streams, Ok(operators::withdraw(state, object))).await?;
+        return Ok(SyncOutcome {
+            written: written.ok().flatten(),
+            again_in: None,
+        });
     };
     let plan = operators::plan(sources, state, kind, object, now()).await;
     let subject = Object::from(object.clone());
-    if replica
+    if streams
+        .replica
         .state()
         .object(object.kind, &subject.key())
         .is_none_or(|live| **live != subject)
     {
         return Err(Failure::Stale("it has changed meanwhile".to_owned()));
     }
-    let stored = write_secret(replica, plan.change).await?;
+    let stored = write_secret(streams, plan.change).await?;
     let outcome = stored.as_ref().map(Option::is_some).map_err(String::as_str);
     let mut reported = object.clone();
     let unchanged_for = operators::report(kind, &mut reported, outcome, now());
@@ -164,7 +171,7 @@ async fn sync_for_operator(
     let note = note.map(|(r#type, reason, message)| {
         EventNote::about(&subject, r#type, COMPONENT, reason, message.to_owned())
     });
-    write_status(replica, change, note).await?;
+    write_status(streams, change, note).await?;
     let retry = stored.is_err().then(|| unchanged_for.clamp(RETRY_MIN, RETRY_MAX));
     Ok(SyncOutcome {
         again_in: retry.into_iter().chain(plan.again_in).min(),
@@ -173,13 +180,15 @@ async fn sync_for_operator(
 }
 
 async fn write_status(
-    replica: &Replica,
+    streams: &Arc<Streams>,
     change: Option<Change>,
     note: Option<EventNote>,
 ) -> Result<(), Failure> {
     let is_reported = change.is_some();
-    match write(replica, change, note).await? {
-        Some(Err(race @ Refusal::Conflict { .. })) if is_reported => Err(race.into()),
+    match write(streams, change, note).await? {
+        Some(Err(refusal @ (Refusal::Conflict { .. } | Refusal::Invalid(_)))) if is_reported => {
+            Err(refusal.into())
+        }
         _ => Ok(()),
     }
 }
@@ -197,7 +206,7 @@ fn report(status: &mut SecretSyncStatus, generation: i64, problem: Option<&Probl
     now().since(since.unwrap_or_default())
 }
 
-async fn remind(replica: &Replica, secret: &Secret) -> Result<SyncOutcome, Failure> {
+async fn remind(streams: &Arc<Streams>, secret: &Secret) -> Result<SyncOutcome, Failure> {
     let Some(changed) = secret.changed_at().filter(|_| secret.is_overdue(now())) else {
         return Ok(SyncOutcome {
             written: None,
@@ -210,7 +219,7 @@ async fn remind(replica: &Replica, secret: &Secret) -> Result<SyncOutcome, Failu
         Secret::ROTATE_AFTER
     );
     write(
-        replica,
+        streams,
         None,
         Some(EventNote::warning(secret, COMPONENT, "RotationDue", message)),
     )
@@ -223,17 +232,25 @@ async fn remind(replica: &Replica, secret: &Secret) -> Result<SyncOutcome, Failu
 
 /// Writes a change and an event in one entry; returns the first outcome.
 async fn write(
-    replica: &Replica,
+    streams: &Arc<Streams>,
     change: Option<Change>,
     note: Option<EventNote>,
 ) -> Result<Option<Outcome>, Failure> {
     let mut changes = Vec::from_iter(change);
-    changes.extend(events::record(&replica.view(), note.as_slice(), "", now()));
+    changes.extend(events::record(
+        &streams.replica.view(),
+        note.as_slice(),
+        "",
+        now(),
+    ));
     if changes.is_empty() {
         return Ok(None);
     }
     stamp_new(&mut changes, now());
-    Ok(replica.propose("", changes).await?.into_iter().next())
+    Ok(own_writes::propose(streams, COMPONENT, changes)
+        .await?
+        .into_iter()
+        .next())
 }
 
 impl Generator for ExternalSecret {
