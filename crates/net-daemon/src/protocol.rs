@@ -5,7 +5,7 @@
 use std::{collections::BTreeSet, net::IpAddr, time::Duration};
 
 use serde::{Deserialize, Serialize};
-use skep_api::{AddressPool, Kind, Object, ObjectKey, Service};
+use skep_api::{AddressPool, Condition, Exposure, Kind, Object, ObjectKey, Service, ServiceType};
 use skep_net_dns::DomainServers;
 use skep_net_gateway::{Name, Plan, mesh, plan::RoutePlan};
 use skep_net_plan::{
@@ -263,7 +263,7 @@ impl NetdCommand {
     pub fn is_balanced(object: &Object) -> bool {
         match object {
             Object::AddressPool(_) => true,
-            Object::Service(service) => service.needs_health_check_port(),
+            Object::Service(service) => is_checked(service),
             _ => false,
         }
     }
@@ -283,8 +283,18 @@ impl Certificate {
 /// True if one of the facts [is balanced](NetdCommand::is_balanced).
 pub fn has_balancers(facts: &Facts) -> bool {
     let mut services = facts.list::<Service>(None);
-    facts.list::<AddressPool>(None).next().is_some()
-        || services.any(|(_, service)| service.needs_health_check_port())
+    facts.list::<AddressPool>(None).next().is_some() || services.any(|(_, service)| is_checked(service))
+}
+
+fn is_checked(service: &Service) -> bool {
+    service.needs_health_check_port() || is_left_to_others(service)
+}
+
+/// True for a load balancer on which skep has no verdict. Another program's balancer asks the nodes for their health.
+pub(crate) fn is_left_to_others(service: &Service) -> bool {
+    service.spec.r#type == ServiceType::LoadBalancer
+        && !service.has_own_balancer()
+        && Condition::find(&service.status.conditions, Exposure::CONDITION).is_none()
 }
 
 /// Encodes a message, with the line's end.

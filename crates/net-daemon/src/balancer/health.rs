@@ -1,5 +1,5 @@
 //! The health checks of Services with `externalTrafficPolicy: Local`: balancers outside of the cluster ask which nodes have
-//! endpoints.
+//! endpoints. For other Services, they ask whether the node is healthy, at the port of kube-proxy.
 
 use std::{collections::BTreeMap, future::ready, io, os::fd::AsFd, sync::Arc, time::Duration};
 
@@ -29,7 +29,9 @@ const LIMITS: Limits = Limits {
 /// The interval at which a port that another program has is tried again.
 const RETRY_EVERY: Duration = Duration::from_secs(5);
 
-/// A Service, and IPv6 if it has that family; such a socket takes IPv4 too.
+const NODE_PORT: u16 = 10256;
+
+/// A Service, or an empty key for the node, and IPv6 if it has that family; such a socket takes IPv4 too.
 type HealthCheckKey = (ObjectKey, IpFamily);
 
 /// Serves the health check ports of all Services, for ever.
@@ -72,8 +74,16 @@ pub(super) async fn serve(node: &Arc<Node>) {
     }
 }
 
-/// The Services that have a port for health checks.
+/// The ports for health checks. That of the node is open while a Service is left to another balancer.
 pub(super) fn wanted(facts: &Facts) -> BTreeMap<u16, HealthCheckKey> {
+    let of_others = facts
+        .list::<Service>(None)
+        .filter(|(_, service)| crate::protocol::is_left_to_others(service));
+    let family = of_others
+        .flat_map(|(_, service)| service.families())
+        .copied()
+        .max();
+    let of_node = family.map(|family| (NODE_PORT, (ObjectKey::default(), family)));
     let services = facts.list::<Service>(None);
     let checked = services.filter(|(_, service)| service.needs_health_check_port());
     checked
@@ -82,6 +92,7 @@ pub(super) fn wanted(facts: &Facts) -> BTreeMap<u16, HealthCheckKey> {
             let family = service.families().iter().copied().max()?;
             (port != 0).then(|| (port, (key.clone(), family)))
         })
+        .chain(of_node)
         .collect()
 }
 
@@ -101,9 +112,24 @@ async fn accept(listener: TcpListener, _group: Group, node: Arc<Node>, service: 
     let served = skep_http::serve(listener, LIMITS, move |_| {
         let count = local_endpoints(&node.known().facts, &service, &node.name);
         let state = node.state();
-        ready(answer(&service, count, state.is_ready() && !state.is_abandoned()))
+        let is_healthy = state.is_ready() && !state.is_abandoned();
+        ready(if service.name.is_empty() {
+            of_node(is_healthy)
+        } else {
+            answer(&service, count, is_healthy)
+        })
     });
     match served.await {}
+}
+
+fn of_node(is_healthy: bool) -> Response<Full<Bytes>> {
+    let mut response = Response::new(Full::from(format!("{}\n", json!({ "healthy": is_healthy }))));
+    if !is_healthy {
+        *response.status_mut() = StatusCode::SERVICE_UNAVAILABLE;
+    }
+    let json = header::HeaderValue::from_static("application/json");
+    response.headers_mut().insert(header::CONTENT_TYPE, json);
+    response
 }
 
 /// The answer in the form of kube-proxy.
@@ -151,5 +177,24 @@ mod tests {
             }
         "#]]
         .assert_eq(&String::from_utf8_lossy(&body));
+    }
+
+    #[test]
+    fn the_port_of_kube_proxy_is_open_while_a_service_is_left_to_another_balancer() {
+        let ports = |spec: serde_json::Value| {
+            let service = json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "web", "namespace": "shop"}, "spec": spec});
+            let mut facts = Facts::default();
+            facts.set(&skep_api::Object::from_value(service).unwrap());
+            Vec::from_iter(wanted(&facts).into_keys())
+        };
+        assert_eq!(ports(json!({"type": "LoadBalancer"})), [10256]);
+        assert!(
+            ports(json!({"type": "LoadBalancer", "loadBalancerClass": Service::OWN_BALANCER})).is_empty()
+        );
+        assert!(ports(json!({"type": "NodePort"})).is_empty());
+        assert_eq!(
+            [true, false].map(|is_healthy| of_node(is_healthy).status()),
+            [200, 503]
+        );
     }
 }
