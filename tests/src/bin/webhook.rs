@@ -140,7 +140,9 @@ fn respond(path: &str, request: &Value) -> Value {
                 .collect();
             json!({ "result": { "status": "Success" }, "convertedObjects": objects })
         }
-        "/deny" => json!({ "allowed": false, "status": { "code": 403, "message": summary(request) } }),
+        "/deny" => {
+            json!({ "allowed": false, "status": { "code": 403, "message": summary(request) }, "warnings": ["ask first"] })
+        }
         _ => json!({ "allowed": true, "warnings": [summary(request)] }),
     }
 }

@@ -366,3 +366,48 @@ fn a_sidecar_that_dies_is_started_again_and_the_others_go_on() {
         cluster.running_containers().is_empty().then_some(())
     });
 }
+
+#[test]
+fn a_volume_within_a_config_map_is_mounted_and_outlasts_its_updates() {
+    let cluster = Cluster::start();
+    let settings = |value: &str| {
+        cluster.apply(&format!(
+            "{{apiVersion: v1, kind: ConfigMap, metadata: {{name: settings}}, data: {{a: {value}}}}}"
+        ))
+    };
+    settings("one");
+    let mounts = "{name: settings, mountPath: /etc/app}, {name: cache, mountPath: /etc/app/deep/cache}, \
+                  {name: settings, mountPath: /etc/app/copy, subPath: a}";
+    cluster.apply(&manifest::pod(
+        "nested",
+        &format!("{{name: main, image: '{SLEEPER}', volumeMounts: [{mounts}]}}"),
+        "volumes: [{name: settings, configMap: {name: settings}}, {name: cache, emptyDir: {}}]",
+    ));
+    cluster.ok(&words("wait --for=condition=Ready pod/nested --timeout=60s"));
+    let sh = |script: &str| cluster.ok(&["exec", "nested", "--", "sh", "-c", script]);
+    sh("echo kept >/etc/app/deep/cache/file");
+    settings("two");
+    eventually("it is updated", SOON, || {
+        (sh("cat /etc/app/a") == "two").then_some(())
+    });
+    assert_eq!(sh("cat /etc/app/copy /etc/app/deep/cache/file"), "onekept\n");
+}
+
+#[test]
+fn a_container_starts_after_the_post_start_hook_of_an_earlier_one() {
+    let cluster = Cluster::start();
+    let common = format!("image: '{SLEEPER}', volumeMounts: [{{name: shared, mountPath: /shared}}]");
+    let hook = "lifecycle: {postStart: {exec: {command: [sh, -c, 'sleep 2; echo ready >/shared/proxy']}}}";
+    cluster.apply(&manifest::pod(
+        "meshed",
+        &format!(
+            "{{name: proxy, {common}, {hook}}}\n  - {{name: app, {common}, command: [cat, /shared/proxy]}}"
+        ),
+        "restartPolicy: Never\nvolumes: [{name: shared, emptyDir: {}}]",
+    ));
+    let code = cluster.watch("pod/meshed", "the application has ended", SOON, |pod| {
+        let mut statuses = pod["status"]["containerStatuses"].as_array()?.iter();
+        statuses.find_map(|status| status["state"]["terminated"]["exitCode"].as_i64())
+    });
+    assert_eq!(code, 0);
+}

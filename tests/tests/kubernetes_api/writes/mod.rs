@@ -2,6 +2,7 @@
 #![expect(clippy::unwrap_used, reason = "tests say what they expect by unwrapping it")]
 
 mod apply;
+mod controllers;
 mod conversion;
 mod extension;
 mod policies;

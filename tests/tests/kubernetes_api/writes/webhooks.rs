@@ -40,7 +40,18 @@ struct Local {
 impl Local {
     fn start(params: &CertificateParams) -> Self {
         let key = KeyPair::generate().unwrap();
-        let ca = params.self_signed(&key).unwrap().pem();
+        Self::serving(params.self_signed(&key).unwrap().pem(), &key)
+    }
+
+    /// Its bundle has its own certificate and not the issuer's, as that of CloudNativePG does.
+    fn with_unknown_issuer(name: &str) -> Self {
+        let key = KeyPair::generate().unwrap();
+        let issuer = rcgen::Issuer::new(authority("issuer"), KeyPair::generate().unwrap());
+        let params = CertificateParams::new([name.to_owned()]).unwrap();
+        Self::serving(params.signed_by(&key, &issuer).unwrap().pem(), &key)
+    }
+
+    fn serving(ca: String, key: &KeyPair) -> Self {
         let variables = [
             ("ADDRESS", "127.0.0.1:0"),
             ("CERTIFICATE", &ca),
@@ -104,6 +115,7 @@ fn webhooks_at_a_url_review_the_writes_of_both_protocols() {
     every_operation_is_reviewed(&cluster, &local);
     configure(&cluster, "Validating", &[]);
     conversion::check(&cluster, |path| local.hook(path, "gadgets"));
+    a_certificate_of_the_bundle_is_trusted_for_its_names(&cluster);
     failures_follow_the_policy(&cluster, &local);
     a_silent_webhook_holds_up_only_its_pods(&cluster, &local);
 }
@@ -176,6 +188,7 @@ fn every_operation_is_reviewed(cluster: &Cluster, local: &Local) {
             );
         }
     }
+    refused(cluster, "kubectl create configmap b", "", "Warning: ask first");
     let elsewhere =
         json!({ "namespaceSelector": { "matchLabels": { "kubernetes.io/metadata.name": "kube-system" } } });
     configure(
@@ -185,6 +198,17 @@ fn every_operation_is_reviewed(cluster: &Cluster, local: &Local) {
     );
     ok(cluster, "skep create configmap b", "");
     refused(cluster, "skep create configmap b -n kube-system", "", "denied");
+}
+
+fn a_certificate_of_the_bundle_is_trusted_for_its_names(cluster: &Cluster) {
+    for (name, answer) in [
+        ("127.0.0.1", "denied the request"),
+        ("other.example.com", "not valid for name"),
+    ] {
+        let local = Local::with_unknown_issuer(name);
+        configure(cluster, "Validating", &[local.hook("deny", "configmaps")]);
+        refused(cluster, "skep create configmap c --dry-run=server", "", answer);
+    }
 }
 
 fn failures_follow_the_policy(cluster: &Cluster, local: &Local) {
@@ -289,10 +313,21 @@ fn a_webhook_in_a_pod_reviews_the_pods_of_controllers_and_survives_its_own_outag
         "",
         "it depends on this object",
     );
+    eventually(
+        "the webhook is back, although it reviews its own endpoints",
+        SOON,
+        || {
+            let outcome = super::run(
+                &cluster,
+                "kubectl scale deploy/hook --replicas 2 --dry-run=server",
+                "",
+            );
+            outcome.stderr.contains("denied").then_some(())
+        },
+    );
+    configure(&cluster, "Validating", &[]);
     ok(&cluster, "skep rollout status deploy/web --timeout 120s", "");
     assert_eq!(containers(&cluster, "web"), [2, 2]);
-    refused(&cluster, "kubectl scale deploy/hook --replicas 2", "", "denied");
-    configure(&cluster, "Validating", &[]);
     extension::check(&cluster);
 
     configure(

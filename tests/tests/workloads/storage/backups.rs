@@ -46,7 +46,7 @@ fn manual(language: &str) -> &'static str {
 }
 
 /// The manual's schedule and Secret for this repository. It is suspended, so that the test decides when backups are made.
-fn schedule(cluster: &Cluster, repository: &str) {
+pub(super) fn schedule(cluster: &Cluster, repository: &str) {
     let example =
         super::unindented(manual("yaml")).replace("s3:https://s3.internal/backups/north", repository);
     cluster.apply(&example.replace(

@@ -6,6 +6,7 @@ mod block;
 mod csi;
 mod database;
 mod moves;
+mod operators;
 mod rates;
 
 use std::{fs, path::PathBuf, time::Duration};
