@@ -27,6 +27,9 @@ use crate::{Connection, crypto_provider};
 const UNSUPPORTED_SIGNATURE: &str = "a certificate of the server is signed with an unsupported algorithm: have it issued with \
                                      Ed25519, or with RSA, P-256, P-384 or P-521 and SHA-256, SHA-384 or SHA-512";
 
+const MARKED_AS_CA: &str = "the server's certificate is marked as a CA and is not in the CA bundle: add it there, or have it \
+                            issued with basicConstraints=CA:FALSE";
+
 /// Which certificates a server may present.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Trust {
@@ -185,10 +188,7 @@ impl Verifier {
             Trust::Bundle(pem) => std::slice::from_ref(pem),
             Trust::MachineAnd(texts) => texts.as_slice(),
         };
-        let bundle = texts
-            .iter()
-            .flat_map(|pem| CertificateDer::pem_slice_iter(pem).map_while(Result::ok));
-        let bundle: Vec<_> = bundle.collect();
+        let bundle = Vec::from_iter(texts.iter().flat_map(|pem| certificates_in(pem)));
         let by = |roots, if_empty| {
             let builder = WebPkiServerVerifier::builder_with_provider(roots, crypto_provider());
             builder.build().map(Some).map_err(|_| if_empty)
@@ -213,9 +213,23 @@ impl Verifier {
     }
 }
 
+/// As Go does, skips a block that cannot be read.
+fn certificates_in(pem: &[u8]) -> Vec<CertificateDer<'static>> {
+    const BEGIN: &str = "-----BEGIN CERTIFICATE-----";
+    let text = String::from_utf8_lossy(pem);
+    let blocks = text.split(BEGIN).skip(1);
+    Vec::from_iter(
+        blocks.filter_map(|block| CertificateDer::from_pem_slice(format!("{BEGIN}{block}").as_bytes()).ok()),
+    )
+}
+
 fn with(mut roots: RootCertStore, certificates: Vec<CertificateDer<'_>>) -> Arc<RootCertStore> {
     roots.add_parsable_certificates(certificates);
     Arc::new(roots)
+}
+
+fn explained(message: &str) -> Error {
+    Error::Other(OtherError(Arc::new(io::Error::other(message))))
 }
 
 impl ServerCertVerifier for Verifier {
@@ -241,9 +255,13 @@ impl ServerCertVerifier for Verifier {
             Err(Error::InvalidCertificate(
                 CertificateError::UnsupportedSignatureAlgorithmContext { .. }
                 | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. },
-            )) => Err(Error::Other(OtherError(Arc::new(io::Error::other(
-                UNSUPPORTED_SIGNATURE,
-            ))))),
+            )) => Err(explained(UNSUPPORTED_SIGNATURE)),
+            // rustls has no variant for this error of webpki.
+            Err(Error::InvalidCertificate(CertificateError::Other(error)))
+                if error.to_string().contains("CaUsedAsEndEntity") =>
+            {
+                Err(explained(MARKED_AS_CA))
+            }
             verdict => verdict,
         }
     }
