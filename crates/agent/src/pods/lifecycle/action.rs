@@ -46,6 +46,15 @@ pub(crate) enum Action {
         /// The run.
         id: ContainerId,
     },
+    /// Run the preStop hook of a sidecar, which is stopped later.
+    PreStop {
+        /// The container.
+        container: String,
+        /// The run.
+        id: ContainerId,
+        /// The longest that the hook may take.
+        grace: Duration,
+    },
     /// Run the preStop hook, then stop the container, and kill it after `grace` in total.
     Stop {
         /// The container.
@@ -101,6 +110,8 @@ pub(crate) enum Work {
     Start(String),
     /// The postStart hook of a run.
     Hook(ContainerId),
+    /// The preStop hook of a sidecar's run.
+    PreStop(ContainerId),
     /// The end of a run.
     Stop(ContainerId),
     /// The resources of a run.
@@ -122,6 +133,7 @@ impl Action {
             Self::EnsureImage { container, .. } => Work::Image(container.clone()),
             Self::Start { container, .. } | Self::Resume { container, .. } => Work::Start(container.clone()),
             Self::PostStart { id, .. } => Work::Hook(id.clone()),
+            Self::PreStop { id, .. } => Work::PreStop(id.clone()),
             Self::Stop { id, .. } => Work::Stop(id.clone()),
             Self::Resize { id, .. } => Work::Resize(id.clone()),
             Self::ResizePod { .. } => Work::ResizePod,

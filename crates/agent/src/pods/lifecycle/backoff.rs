@@ -49,9 +49,13 @@ pub(super) fn retry(work: &Work, failure: &Failure) -> Duration {
         Work::Image(_) | Work::Start(_) | Work::Holder | Work::Resize(_) | Work::ResizePod => {
             Duration::from_secs(10)
         }
-        Work::Address | Work::Devices | Work::Volumes | Work::Hook(_) | Work::Stop(_) | Work::Remove(_) => {
-            Duration::from_secs(1)
-        }
+        Work::Address
+        | Work::Devices
+        | Work::Volumes
+        | Work::Hook(_)
+        | Work::PreStop(_)
+        | Work::Stop(_)
+        | Work::Remove(_) => Duration::from_secs(1),
     };
     if failures == 0 {
         Duration::from_secs(1)

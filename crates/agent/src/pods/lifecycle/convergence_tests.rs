@@ -151,6 +151,7 @@ impl World {
             Action::Stop { id, .. } => self.end(&id, 143),
             Action::Remove { id } => drop(self.engine.remove(&id)),
             Action::PostStart { .. }
+            | Action::PreStop { .. }
             | Action::Resize { .. }
             | Action::ResizePod { .. }
             | Action::EmitEvent(_) => {}

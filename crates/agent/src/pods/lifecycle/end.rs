@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use skep_api::Time;
+use skep_api::{Container, Time};
 
 use super::{
     Action, Address, Desired, Observed, Role, Run, VolumeState, Work, ephemeral,
@@ -12,6 +12,9 @@ use super::{
 
 /// Minimum grace period for a sidecar, however long the others took.
 const SIDECAR_GRACE_MIN: Duration = Duration::from_secs(2);
+
+/// The deadline of a stop is taken a moment after its plan. Within this time it has not moved, and there is no second signal.
+const DEADLINE_TOLERANCE: Duration = Duration::from_millis(500);
 
 /// How a container is stopped.
 #[derive(Clone, Copy, Debug)]
@@ -95,7 +98,7 @@ pub(super) fn stop(
     };
     match observed.stopping.get(&run.id) {
         None => plan.act(action(pre_stop)),
-        Some(killed_at) if *killed_at > now.plus(grace) => {
+        Some(killed_at) if *killed_at > now.plus(grace).plus(DEADLINE_TOLERANCE) => {
             plan.force(action(false));
             false
         }
@@ -111,6 +114,7 @@ fn stop_all(desired: &Desired, observed: &Observed, now: Time, plan: &mut Plan<'
         grace: urgent.map_or(grace, |urgent| urgent.min(grace)),
         pre_stop: true,
     };
+    begin_sidecar_hooks(desired, observed, ending.grace, plan);
     let mut running = false;
     for (name, runs) in observed
         .runs
@@ -137,33 +141,76 @@ fn is_sidecar(desired: &Desired, name: &str) -> bool {
     inits.any(|(container, role)| role == Role::Sidecar && container.name == name)
 }
 
+/// The running sidecars, the last one first.
+fn running_sidecars<'a>(
+    desired: &'a Desired,
+    observed: &'a Observed,
+) -> impl Iterator<Item = (&'a Container, &'a Run)> {
+    let sidecars = desired.init_containers().rev().filter(|(_, role)| role.lasts());
+    sidecars.filter_map(|(container, _)| {
+        let run = observed.latest(&container.name).filter(|run| run.is_running())?;
+        Some((container, run))
+    })
+}
+
+/// The kubelet runs the hooks of sidecars as soon as the pod ends: a proxy then drains while the other containers stop. A suspension
+/// can be called off, so there a hook waits for its container's turn.
+fn has_early_hook(desired: &Desired, container: &Container, grace: Duration) -> bool {
+    let has_hook = container
+        .lifecycle
+        .as_ref()
+        .is_some_and(|lifecycle| lifecycle.pre_stop.is_some());
+    has_hook && desired.suspension.is_none() && !grace.is_zero()
+}
+
+fn begin_sidecar_hooks(desired: &Desired, observed: &Observed, grace: Duration, plan: &mut Plan<'_>) {
+    for (container, run) in running_sidecars(desired, observed) {
+        let has_begun = observed.pre_stops.contains_key(&run.id) || observed.stopping.contains_key(&run.id);
+        if has_early_hook(desired, container, grace) && !has_begun {
+            plan.act(Action::PreStop {
+                container: container.name.clone(),
+                id: run.id.clone(),
+                grace,
+            });
+        }
+    }
+}
+
 /// Stops sidecars one after the other, the last one first, within the pod's remaining grace period; true while one runs.
 fn stop_last_sidecar(
     desired: &Desired,
     observed: &Observed,
     now: Time,
-    mut ending: Ending,
+    ending: Ending,
     plan: &mut Plan<'_>,
 ) -> bool {
-    let mut sidecars = desired.init_containers().rev().filter(|(_, role)| role.lasts());
-    let running = sidecars.find_map(|(container, _)| {
-        let run = observed.latest(&container.name).filter(|run| run.is_running())?;
-        Some((container, run))
-    });
-    let Some((container, run)) = running else {
+    let Some((container, run)) = running_sidecars(desired, observed).next() else {
         return false;
     };
-    if let Some(until) = desired.pod.metadata.deletion_timestamp {
-        ending.grace = ending.grace.min(until.since(now).max(SIDECAR_GRACE_MIN));
+    let hook_began = observed.pre_stops.get(&run.id);
+    let deadlines = [
+        desired.pod.metadata.deletion_timestamp,
+        desired
+            .suspension
+            .map(|suspension| suspension.since.plus(desired.grace())),
+        hook_began.map(|began| began.plus(ending.grace)),
+    ];
+    let deadline = deadlines.into_iter().flatten().min();
+    let awaits_hook = match hook_began {
+        None => has_early_hook(desired, container, ending.grace) && !observed.stopping.contains_key(&run.id),
+        Some(_) => observed.working.contains(&Work::PreStop(run.id.clone())) && deadline > Some(now),
+    };
+    if awaits_hook {
+        plan.requeue_at(deadline.unwrap_or(now));
+        return true;
     }
-    // Only for a new stop: a deadline that came out a millisecond earlier would cut the hook short.
-    if let Some(suspension) = desired
-        .suspension
-        .filter(|_| !observed.stopping.contains_key(&run.id))
-    {
-        let left = suspension.since.plus(desired.grace()).since(now);
-        ending.grace = ending.grace.min(left.max(SIDECAR_GRACE_MIN));
-    }
+    let left = deadline.map_or(ending.grace, |deadline| {
+        deadline.since(now).max(SIDECAR_GRACE_MIN)
+    });
+    let ending = Ending {
+        grace: ending.grace.min(left),
+        pre_stop: hook_began.is_none(),
+    };
     end_one(observed, now, &container.name, run, ending, plan);
     true
 }
@@ -190,6 +237,7 @@ pub(super) fn plan_sidecars_of_done(
         grace: desired.grace(),
         pre_stop: true,
     };
+    begin_sidecar_hooks(desired, observed, ending.grace, plan);
     stop_last_sidecar(desired, observed, now, ending, plan);
     true
 }

@@ -147,11 +147,7 @@ impl Story {
     fn begin(&mut self, action: Action) {
         let Some(work) = action.work() else { return };
         if self.hangs {
-            if let Action::Stop { id, grace, .. } = &action {
-                self.observed.stopping.insert(id.clone(), self.now.plus(*grace));
-            }
-            self.observed.working.insert(work);
-            return;
+            return self.observed.begin(&action, self.now);
         }
         match self.perform(action) {
             Ok(()) => drop(self.observed.failed.remove(&work)),
@@ -230,6 +226,7 @@ impl Story {
                 };
                 self.observed.hooks.insert(id, hook);
             }
+            Action::PreStop { id, .. } => drop(self.observed.pre_stops.insert(id, now)),
             Action::Stop { container, .. } => {
                 let runs = self.observed.runs.get_mut(&container).expect("it runs");
                 end(runs.last_mut().expect("it runs"), 143, now);
@@ -351,6 +348,7 @@ fn show(action: &Action) -> String {
         } => format!("Start {container}#{attempt} (crash {crashes})"),
         Action::Resume { container, .. } => format!("Resume {container}"),
         Action::PostStart { container, .. } => format!("PostStart {container}"),
+        Action::PreStop { container, .. } => format!("PreStop {container}"),
         Action::Stop {
             container,
             grace,

@@ -9,7 +9,7 @@ use std::{
 use skep_agent_runtime::{ContainerId, ImageInfo, RunState};
 use skep_api::{PodStatus, ResourceRequirements, Time};
 
-use super::{Run, Work, run::container_id};
+use super::{Action, Run, Work, run::container_id};
 use crate::{
     devices::{Attachment, PodDevices},
     eviction::Evicted,
@@ -45,6 +45,8 @@ pub(crate) struct Observed {
     pub(crate) working: BTreeSet<Work>,
     /// Containers that are being stopped, with their deadline.
     pub(crate) stopping: BTreeMap<ContainerId, Time>,
+    /// When the preStop hooks of sidecars began.
+    pub(crate) pre_stops: BTreeMap<ContainerId, Time>,
     /// The node's containers whose process has ended, although the engine has not said so. They only stop being ready.
     pub(crate) dead: Arc<BTreeSet<ContainerId>>,
     /// Failed actions that have not succeeded since.
@@ -153,6 +155,17 @@ impl Observed {
         self.probes.remove(id);
         self.hooks.remove(id);
         self.stopping.remove(id);
+        self.pre_stops.remove(id);
+    }
+
+    /// Records that an action is in progress.
+    pub(crate) fn begin(&mut self, action: &Action, now: Time) {
+        match action {
+            Action::Stop { id, grace, .. } => drop(self.stopping.insert(id.clone(), now.plus(*grace))),
+            Action::PreStop { id, .. } => drop(self.pre_stops.insert(id.clone(), now)),
+            _ => {}
+        }
+        self.working.extend(action.work());
     }
 }
 

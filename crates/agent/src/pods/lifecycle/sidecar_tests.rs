@@ -222,3 +222,74 @@ fn an_agent_that_starts_anew_leaves_sidecars_alone() {
     "#]],
     );
 }
+
+fn with_hooks() -> Story {
+    let hook = r#""restartPolicy": "Always", "lifecycle": {"preStop": {"sleep": {"seconds": 5}}}"#;
+    let mut story = story(&format!(
+        r#""initContainers": [{{"name": "proxy", "image": "i", {hook}}}, {{"name": "logs", "image": "i", {hook}}}],
+           "containers": [{{"name": "web", "image": "web:v1"}}]"#
+    ));
+    story.settle().transcript();
+    story.desired.ending = Some(Duration::from_secs(30));
+    story
+}
+
+#[test]
+fn the_hooks_of_sidecars_begin_as_soon_as_the_pod_ends() {
+    check(
+        with_hooks().settle(),
+        &expect![[r#"
+        PreStop logs + PreStop proxy + Stop web in 30s + EmitEvent Killing: Stopping container web
+        Stop logs in 30s without hook + EmitEvent Killing: Stopping container logs
+        Stop proxy in 30s without hook + EmitEvent Killing: Stopping container proxy
+        Remove logs-3 + Remove proxy-2 + Remove web-4 + Remove holder-1
+        TearDownVolumes + FreeAddress
+        = Failed; proxy (Error 143); logs (Error 143); web (Error 143); gone
+    "#]],
+    );
+}
+
+#[test]
+fn a_sidecar_waits_for_its_hook_until_the_grace_period_is_over() {
+    let mut story = with_hooks();
+    story.hangs = true;
+    story
+        .exits("web", 0)
+        .settle()
+        .pass(29)
+        .settle()
+        .pass(1)
+        .settle()
+        .pass(1);
+    check(
+        story.settle(),
+        &expect![[r#"
+        -- web exits with 0
+        PreStop logs + PreStop proxy
+        = Succeeded; proxy running ready; logs running ready; web (Completed 0); again in 30s
+        -- 29 s later
+        = Succeeded; proxy running ready; logs running ready; web (Completed 0); again in 1s
+        -- 1 s later
+        Stop logs in 2s without hook + EmitEvent Killing: Stopping container logs
+        = Succeeded; proxy running ready; logs running ready; web (Completed 0)
+        -- 1 s later
+        = Succeeded; proxy running ready; logs running ready; web (Completed 0)
+    "#]],
+    );
+}
+
+#[test]
+fn a_stop_that_began_a_moment_late_is_not_repeated() {
+    let mut story = up("");
+    story.desired.ending = Some(Duration::from_secs(30));
+    let mut pod = (*story.desired.pod).clone();
+    pod.metadata.deletion_timestamp = Some(story.now.plus(Duration::from_secs(30)));
+    story.desired.pod = pod.into();
+    story.hangs = true;
+    story.exits("web", 0).pass(1).settle().transcript();
+    for deadline in story.observed.stopping.values_mut() {
+        *deadline = deadline.plus(Duration::from_millis(20));
+    }
+    assert_eq!(story.observed.stopping.len(), 1);
+    assert!(!story.pass(1).settle().transcript().contains("Stop"));
+}

@@ -62,5 +62,5 @@ fn nothing_left(observed: &Observed) -> bool {
         && observed
             .working
             .iter()
-            .all(|work| matches!(work, Work::Image(_) | Work::Hook(_)))
+            .all(|work| matches!(work, Work::Image(_) | Work::Hook(_) | Work::PreStop(_)))
 }

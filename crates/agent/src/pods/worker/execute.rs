@@ -36,6 +36,10 @@ impl Job {
             } => start::container(&self, &container, attempt, crashes).await,
             Action::Resume { container, id } => start::resume(&self, &container, &id).await,
             Action::PostStart { container, id } => self.post_start(&container, &id).await,
+            Action::PreStop { container, id, grace } => {
+                stop::run_hook(&self, &container, &id, grace).await;
+                Ok(Vec::new())
+            }
             Action::Stop {
                 container,
                 id,

@@ -71,7 +71,7 @@ async fn drain(job: &Job, grace: Duration) {
 }
 
 /// True where there is a hook.
-async fn run_hook(job: &Job, name: &str, id: &str, grace: Duration) -> bool {
+pub(super) async fn run_hook(job: &Job, name: &str, id: &str, grace: Duration) -> bool {
     let Some(container) = job.container(name) else {
         return false;
     };

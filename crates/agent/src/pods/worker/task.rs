@@ -259,12 +259,7 @@ impl Worker {
     }
 
     fn spawn(&mut self, action: Action) {
-        if let Action::Stop { id, grace, .. } = &action {
-            self.observed
-                .stopping
-                .insert(id.clone(), clock::now().plus(*grace));
-        }
-        self.observed.working.extend(action.work());
+        self.observed.begin(&action, clock::now());
         let job = Job {
             joins: self.joined_by(&action),
             ..self.job()
