@@ -72,7 +72,10 @@ impl Volumes {
         self.fill_service_account(pod, sources, facts)?;
         let mut paths = BTreeMap::new();
         for volume in &pod.spec.volumes {
-            paths.insert(volume.name.clone(), self.set_up_one(pod, volume, sources, facts)?);
+            match self.set_up_one(pod, volume, sources, facts) {
+                Err(_) if is_spare(pod, volume) => {}
+                path => drop(paths.insert(volume.name.clone(), path?)),
+            }
         }
         Ok(paths)
     }
@@ -85,7 +88,8 @@ impl Volumes {
             let path = self.pod_paths.volume(pod, volume)?;
             if volume.is_generated() && path.exists() {
                 // A missing config map must not let the token in a later volume expire.
-                results.push(fill(&path, pod, volume, sources, facts));
+                let result = fill(&path, pod, volume, sources, facts);
+                results.extend((result.is_ok() || !is_spare(pod, volume)).then_some(result));
             }
         }
         results
@@ -389,6 +393,15 @@ impl Volumes {
             },
         })
     }
+}
+
+/// The kubelet skips a volume that no container mounts, and charts have such ones for Secrets that do not exist.
+fn is_spare(pod: &Pod, volume: &Volume) -> bool {
+    let mut mounts = pod
+        .spec
+        .containers_with_ephemeral()
+        .flat_map(|container| &container.volume_mounts);
+    (volume.is_generated() || volume.host_path.is_some()) && mounts.all(|mount| mount.name != volume.name)
 }
 
 fn fill(

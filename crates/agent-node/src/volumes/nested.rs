@@ -1,7 +1,8 @@
 //! Mount points within generated volumes. These are mounted read-only, so the engine cannot create one for a mount below them.
 
 use std::{
-    fs,
+    fs, io,
+    os::unix::fs::{MetadataExt, lchown},
     path::{Component, Path},
 };
 
@@ -32,6 +33,15 @@ pub(super) fn make_mount_points(mounts: &[Mount], generated: &[&Path]) -> Result
         } else {
             make_dir(&point)?;
         }
+        take_group(&outer.source, &point)
+            .map_err(|error| VolumeError::io("set the group of", &point, &error))?;
     }
     Ok(())
+}
+
+/// Gives the point and the directories above it the group of their volume.
+fn take_group(volume: &Path, point: &Path) -> io::Result<()> {
+    let group = fs::metadata(volume)?.gid();
+    let mut paths = point.ancestors().take_while(|path| *path != volume);
+    paths.try_for_each(|path| lchown(path, None, Some(group)))
 }

@@ -68,8 +68,10 @@ impl Node {
         source["name"] = json!("v");
         spec["volumes"] = json!([source]);
         if spec["containers"].is_null() {
+            let mounts = json!([{ "name": "v", "mountPath": "/v" }]);
+            let resources = json!({ "limits": { "memory": "64Mi" } });
             spec["containers"] =
-                json!([{ "name": "web", "image": "web", "resources": { "limits": { "memory": "64Mi" } } }]);
+                json!([{ "name": "web", "image": "web", "resources": resources, "volumeMounts": mounts }]);
         }
         let metadata = json!({ "name": "web", "namespace": "shop", "uid": UID, "labels": { "app": "web" } });
         let pod = serde_json::from_value(json!({ "metadata": metadata, "spec": spec })).expect("a pod");
