@@ -1,6 +1,11 @@
 //! Docker's volumes, and pausing of containers.
 
-use std::{collections::BTreeSet, io, path::Path, sync::MutexGuard};
+use std::{
+    collections::BTreeSet,
+    io::{self, Read},
+    path::Path,
+    sync::MutexGuard,
+};
 
 use async_trait::async_trait;
 use bollard::{
@@ -8,9 +13,12 @@ use bollard::{
         ContainerCreateBody, HostConfig, Mount, MountType, MountVolumeOptions,
         MountVolumeOptionsDriverConfig, VolumeCreateRequest,
     },
-    query_parameters::{CreateContainerOptions, ListContainersOptionsBuilder, RemoveVolumeOptions},
+    query_parameters::{
+        CreateContainerOptions, DownloadFromContainerOptions, ListContainersOptionsBuilder,
+        RemoveVolumeOptions,
+    },
 };
-use futures::{StreamExt, TryStreamExt};
+use futures::{StreamExt, TryStreamExt, future::join_all};
 use skep_agent_runtime::{
     EngineMount, EngineStorage, EngineVolume, RuntimeError, VolumeLocation, blocking::joined,
 };
@@ -21,6 +29,8 @@ use tokio_util::io::{StreamReader, SyncIoBridge};
 use skep_api::marks::ENGINE_VOLUME;
 
 use super::{Docker, error, lifecycle};
+
+const FILE_BYTES_MAX: usize = 4 << 20;
 
 #[async_trait]
 impl EngineStorage for Docker {
@@ -133,6 +143,14 @@ impl EngineStorage for Docker {
         unpacked.map_err(|error| RuntimeError::Engine(format!("cannot unpack {image}: {error}")))
     }
 
+    async fn read_from_image(&self, image: &str, paths: &[&str]) -> Result<Vec<String>, RuntimeError> {
+        let client = &self.client().await?;
+        let id = self.create_idle(image, Vec::new()).await?;
+        let texts = join_all(paths.iter().map(|path| read_file(client, &id, path))).await;
+        lifecycle::remove(client, &id).await?;
+        texts.into_iter().collect()
+    }
+
     async fn pause(&self, id: &str) -> Result<(), RuntimeError> {
         self.paused().insert(id.to_owned());
         self.client()
@@ -178,6 +196,36 @@ impl Docker {
     fn paused(&self) -> MutexGuard<'_, BTreeSet<String>> {
         self.paused.locked()
     }
+}
+
+async fn read_file(client: &bollard::Docker, id: &str, path: &str) -> Result<String, RuntimeError> {
+    let options = DownloadFromContainerOptions {
+        path: path.to_owned(),
+    };
+    let mut chunks = client.download_from_container(id, Some(options)).boxed();
+    let mut bytes = Vec::new();
+    while let Some(chunk) = chunks.next().await {
+        match chunk {
+            Err(error) if error::is_not_found(&error) => return Ok(String::new()),
+            chunk => bytes.extend(chunk.map_err(error::from)?),
+        }
+        if bytes.len() > FILE_BYTES_MAX {
+            return Err(RuntimeError::Invalid(format!(
+                "{path} has more than {FILE_BYTES_MAX} bytes"
+            )));
+        }
+    }
+    // Links and directories have no content.
+    let mut archive = tar::Archive::new(&bytes[..]);
+    let first = archive
+        .entries()
+        .ok()
+        .and_then(|mut entries| entries.next()?.ok());
+    let mut content = Vec::new();
+    let read = first.map(|entry| entry.take(FILE_BYTES_MAX as u64).read_to_end(&mut content));
+    read.transpose()
+        .map_err(|error| RuntimeError::Engine(format!("cannot read {path}: {error}")))?;
+    Ok(String::from_utf8_lossy(&content).into_owned())
 }
 
 pub(super) fn mount(volume: &EngineMount) -> Mount {

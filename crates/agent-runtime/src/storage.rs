@@ -60,6 +60,9 @@ pub trait EngineStorage: Send + Sync {
     /// Unpacks all files of an image into a directory of the node.
     async fn unpack_image(&self, image: &str, directory: &Path) -> Result<(), RuntimeError>;
 
+    /// The text of small files of an image; empty for a path that is no regular file there.
+    async fn read_from_image(&self, image: &str, paths: &[&str]) -> Result<Vec<String>, RuntimeError>;
+
     /// Freezes all processes of a container.
     async fn pause(&self, id: &str) -> Result<(), RuntimeError>;
 

@@ -40,6 +40,10 @@ impl EngineStorage for FakeRuntime {
         Ok(())
     }
 
+    async fn read_from_image(&self, _: &str, paths: &[&str]) -> Result<Vec<String>, RuntimeError> {
+        Ok(vec![String::new(); paths.len()])
+    }
+
     async fn unpack_image(&self, _: &str, _: &Path) -> Result<(), RuntimeError> {
         Ok(())
     }

@@ -59,7 +59,6 @@ pub fn container(pod: &Pod, container: &Container, inputs: &Inputs<'_>) -> Resul
         log_bytes_max: inputs.log_bytes_max,
         ..ContainerSpec::default()
     };
-    identity::check_groups(pod, &spec.user, inputs.image)?;
     assert_ne!(
         inputs.kind,
         ContainerKind::Holder,

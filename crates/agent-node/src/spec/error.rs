@@ -31,7 +31,9 @@ pub enum SpecError {
     #[error("hostIP: {0:?} is not an address: write one of the node, or leave it out")]
     HostIp(String),
     /// The engine would add the groups that the image has for the user.
-    #[error("supplementalGroupsPolicy: the engine keeps to Strict only for a stated group: set runAsGroup")]
+    #[error(
+        "supplementalGroupsPolicy: Strict needs the user's group, and the image's /etc/passwd cannot be read: set runAsGroup"
+    )]
     StrictGroups,
     /// The engine would take the name for no profile at all.
     #[error("appArmorProfile: `unconfined` is no profile of the node: use the type Unconfined")]

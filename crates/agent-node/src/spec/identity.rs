@@ -1,11 +1,9 @@
 //! Which user and groups a container's processes have.
 
 use skep_agent_runtime::ImageInfo;
-use skep_api::{
-    Container, HARDENED_ANNOTATION, NON_ROOT_ID, Pod, SupplementalGroupsPolicy, stack::ContainerOptions,
-};
+use skep_api::{Container, HARDENED_ANNOTATION, NON_ROOT_ID, Pod, stack::ContainerOptions};
 
-use super::{SpecError, error::RunAsNonRootError};
+use super::error::RunAsNonRootError;
 
 /// `user[:group]` for the engine; empty: the image's. The container's own wishes win over the pod's.
 pub fn user(pod: &Pod, container: &Container, image: &ImageInfo) -> Result<String, RunAsNonRootError> {
@@ -51,18 +49,6 @@ pub(super) fn groups(pod: &Pod) -> Vec<String> {
     groups.iter().map(ToString::to_string).collect()
 }
 
-/// The engine adds the groups of the image's `/etc/group` unless `user` names a group, which `Strict` forbids.
-pub(super) fn check_groups(pod: &Pod, user: &str, image: &ImageInfo) -> Result<(), SpecError> {
-    let context = pod.spec.security_context.as_ref();
-    let policy = context.and_then(|context| context.supplemental_groups_policy);
-    let user = if user.is_empty() { &image.user } else { user };
-    let names_group = user.split_once(':').is_some_and(|(_, group)| !group.is_empty());
-    if policy == Some(SupplementalGroupsPolicy::Strict) && !names_group {
-        return Err(SpecError::StrictGroups);
-    }
-    Ok(())
-}
-
 fn check_not_root(
     pod: &Pod,
     container: &Container,
@@ -87,7 +73,7 @@ fn check_not_root(
 }
 
 /// The user's part of `user[:group]`; root where the image names none.
-fn image_user(text: &str) -> &str {
+pub(super) fn image_user(text: &str) -> &str {
     match text.split(':').next() {
         None | Some("") => "0",
         Some(user) => user,

@@ -1,6 +1,7 @@
 //! From a pod to the engine's terms: what each of its containers is made of, what its variables are, and which
 //! credentials pull its image. Nothing here does I/O.
 
+mod account;
 mod compose_node;
 mod compose_options;
 mod container;
@@ -33,6 +34,7 @@ pub use self::{
     compose_options::{apply_options, node_aliases},
     downward_api::FieldError,
 };
+pub use account::Account;
 pub use container::container;
 pub use dns::Dns;
 pub use error::{RunAsNonRootError, SpecError};

@@ -32,7 +32,7 @@ use crate::{
     pods::{
         manager,
         probe::Prober,
-        worker::{Connector, Executor, Suspender, WorkerHandles},
+        worker::{Accounts, Connector, Executor, Suspender, WorkerHandles},
     },
     session,
     shutdown::{self, Shutdown},
@@ -278,6 +278,7 @@ impl Parts {
         handles!(self => Executor {
             config, identity, machine, addresses, events, link, objects, runtime, volumes, storage, images,
             exchange, devices, plugins, hotplug, network, health, shims, crun;
+            accounts: Accounts::default(),
             connector: self.connector(),
             starts: Semaphore::new(self.config.parallel_starts.max(1)),
         })

@@ -25,7 +25,6 @@ fn requesting(name: &str, cpu: &str) -> Pod {
 
 #[tokio::test]
 async fn a_pod_that_cannot_be_run_as_stated_reports_why_and_has_no_container() {
-    let strict = json!({ "securityContext": { "supplementalGroupsPolicy": "Strict" } });
     let cases = [
         (
             "iscsi",
@@ -35,7 +34,6 @@ async fn a_pod_that_cannot_be_run_as_stated_reports_why_and_has_no_container() {
         ("users", json!({ "hostUsers": false }), "hostUsers"),
         ("classless", json!({ "runtimeClassName": "none" }), "not found"),
         ("handler", json!({ "runtimeClassName": "safe" }), "no runtime for"),
-        ("strict", strict, "set runAsGroup"),
         (
             "elsewhere",
             json!({ "nodeSelector": { "disk": "ssd" } }),

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use skep_agent_runtime::{ContainerSpec, ImageInfo};
 
 use super::{inputs, pod};
-use crate::spec::{Dns, SpecError, container};
+use crate::spec::{Account, Dns, SpecError, container};
 
 fn with(of_pod: Value, own: Value, image_user: &str) -> Result<ContainerSpec, SpecError> {
     let pod = pod(json!({
@@ -90,4 +90,54 @@ fn a_container_that_is_another_user_may_start() {
     with(json!({}), must_not.clone(), "1000").expect("the image names one");
     with(json!({ "runAsUser": 5 }), must_not.clone(), "").expect("the pod names one");
     with(must_not, json!({ "runAsNonRoot": false }), "").expect("its own word counts");
+}
+
+#[test]
+fn the_images_groups_count_unless_the_policy_is_strict() {
+    let passwd = "# users\nbroken\nroot:x:0:0::/root:/bin/sh\r\napp:x:1000:1001::/:\nagain:x:1000:7::/:\n";
+    let group =
+        "wheel:x:10:root\napp:x:1001:app\nstaff:x:50:other,app\r\nodd:x:none:app\nlate:x:60:again,apps\n";
+    let identity = |of_pod: Value, image_user: &str, is_readable: bool| {
+        let mut spec = with(of_pod.clone(), json!({}), image_user).expect("a spec");
+        let pod = pod(json!({ "securityContext": of_pod, "containers": [] }));
+        let image = ImageInfo {
+            user: image_user.to_owned(),
+            ..ImageInfo::default()
+        };
+        let user = Account::needed(&pod, &spec, &image)?.to_owned();
+        let account = is_readable.then(|| Account::find(&user, passwd, group));
+        Some(match Account::apply(account.as_ref(), &user, &pod, &mut spec) {
+            Ok(()) => format!("{} +{}", spec.user, spec.groups.join(",")),
+            Err(_) => "refused".to_owned(),
+        })
+    };
+    let strict = |user: Value| json!({ "supplementalGroupsPolicy": "Strict", "runAsUser": user });
+    for (of_pod, image_user, is_readable, expected) in [
+        (json!({ "runAsUser": 1000 }), "", true, None),
+        (
+            json!({ "runAsUser": 1000, "runAsGroup": 5, "fsGroup": 9 }),
+            "",
+            true,
+            Some("1000:5 +9,50"),
+        ),
+        (
+            json!({ "runAsUser": 1000, "runAsGroup": 5 }),
+            "",
+            false,
+            Some("1000:5 +"),
+        ),
+        (json!({ "runAsGroup": 5 }), "", true, Some("0:5 +10")),
+        (json!({ "fsGroup": 50 }), "app:app", true, Some(" +50")),
+        (strict(json!(1000)), "", true, Some("1000:1001 +")),
+        (strict(json!(1234)), "", true, Some("1234:0 +")),
+        (strict(Value::Null), "app", true, Some("app:1001 +")),
+        (strict(Value::Null), "app:app", true, None),
+        (strict(json!(1000)), "", false, Some("refused")),
+    ] {
+        assert_eq!(
+            identity(of_pod.clone(), image_user, is_readable).as_deref(),
+            expected,
+            "{of_pod}"
+        );
+    }
 }

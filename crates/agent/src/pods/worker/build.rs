@@ -5,7 +5,7 @@ use std::sync::Arc;
 use skep_agent_node::{
     MachineFacts,
     config::GPU,
-    spec::{self, ContainerKind, Facts, Grant, Inputs, OwnNetwork},
+    spec::{self, Account, ContainerKind, Facts, Grant, Inputs, OwnNetwork},
     volumes::tmpfs,
 };
 use skep_agent_runtime::{ContainerSpec, ImageInfo, Mount, NetworkMode, blocking::blocking};
@@ -95,6 +95,7 @@ pub(super) async fn container(
         // The engine's tag may stand for another image than the checked or pinned one, or than in the cluster.
         spec.image.clone_from(&image.id);
     }
+    add_account(job, &image, &mut spec).await?;
     join_target(job, &mut spec);
     storage::complete(&job.executor.storage, volumes, container, &mut spec)
         .await
@@ -223,6 +224,20 @@ fn with_devices(vars: Vec<(String, String)>, devices: &[(String, String)]) -> Ve
         .collect();
     all.extend(vars);
     all
+}
+
+async fn add_account(job: &Job, image: &ImageInfo, spec: &mut ContainerSpec) -> Result<(), String> {
+    let pod = &job.desired.pod;
+    let Some(user) = Account::needed(pod, spec, image).map(str::to_owned) else {
+        return Ok(());
+    };
+    let account = job
+        .executor
+        .accounts
+        .get(&*job.executor.runtime, &image.id, &user)
+        .await;
+    let account = account.map_err(|error| error.to_string())?;
+    Account::apply(account.as_ref(), &user, pod, spec).map_err(|error| error.to_string())
 }
 
 /// NVIDIA's plug-in and exporter see all GPUs without being privileged.

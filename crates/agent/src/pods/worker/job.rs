@@ -13,7 +13,7 @@ use skep_agent_storage::Storage;
 use skep_api::{Container, ResourceRequirements, Secret};
 use tokio::sync::Semaphore;
 
-use super::{Connector, tokens::Tokens};
+use super::{Connector, accounts::Accounts, tokens::Tokens};
 use crate::{
     devices::{Devices, Hotplug, Plugins},
     engine::{ENGINE_WARNING, crun::Crun, shims::Shims},
@@ -41,6 +41,7 @@ pub(crate) struct Executor {
     pub(crate) volumes: Volumes,
     pub(crate) storage: Arc<Storage>,
     pub(crate) images: Arc<Images>,
+    pub(crate) accounts: Accounts,
     pub(crate) exchange: skep_image_transfer::Node,
     pub(crate) devices: Arc<Devices>,
     pub(crate) hotplug: Arc<Hotplug>,

@@ -1,5 +1,6 @@
 //! One task for each pod: it gathers observations, calls [`crate::pods::lifecycle::step`] and executes the actions.
 
+mod accounts;
 mod address;
 mod attachments;
 mod build;
@@ -35,6 +36,7 @@ mod tokens;
 mod updates;
 mod user_namespace;
 
+pub(crate) use accounts::Accounts;
 pub(crate) use connector::Connector;
 pub(crate) use inbox::Inbox;
 pub(crate) use job::Executor;
