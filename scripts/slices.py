@@ -75,6 +75,12 @@ def proofs() -> list[Slice]:
         tests("gateway-traefik", f"{ignored} gateway_api::", 3),
         Slice("beside", "./dev beside", 4, "./dev test --no-run --test kubernetes_api kube_apiserver"),
         Slice("recordings", f"tests/beside/judge/record && ./dev test {judge}", 8, f"{install_recorder} && ./dev test --no-run {judge}"),
+        Slice(
+            "generated-pods",
+            f"export SKEP_POD_SEEDS=$SEED..$((SEED + 24)) && tests/beside/judge/record && ./dev test {judge}",
+            8,
+            f"{install_recorder} && ./dev test --no-run {judge}",
+        ),
     ]
 
 

@@ -2,21 +2,28 @@
 
 Prints each difference that differences.txt does not explain, and each explanation that is no longer needed.
 The node needs the image that the script `image` makes, and kubectl has to be in PATH.
+
+With SKEP_POD_SEEDS=FIRST..END, the only stories are those that pods.py draws from these seeds, and their recordings are in target/judge.
 """
 
 import argparse
 import json
+import os
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import pods
 import yaml
 from cluster import Cluster, Json
 from normalize import differences, glob
 from story import WAIT_SECONDS, Observe, Story, StoryError, attempts
 
 HERE = Path(__file__).parent
+FRESH_SEEDS = os.environ.get("SKEP_POD_SEEDS")
+RECORDINGS = HERE.parents[2] / "target/judge" if FRESH_SEEDS else HERE / "recordings"
+RECORDED_SEEDS = "0..10"
 STORIES_AT_ONCE = 8
 # Nothing tells the recorder what to expect, so it takes a state that has lasted this long.
 SETTLED_SECONDS = 3
@@ -24,14 +31,15 @@ SETTLED_SECONDS = 3
 
 def load_stories() -> dict[str, list[Json]]:
     """By `FILE/NAME`."""
-    files = {path.stem: yaml.safe_load(path.read_text()) for path in sorted(HERE.glob("stories/*.yaml"))}
+    files = {} if FRESH_SEEDS else {path.stem: yaml.safe_load(path.read_text()) for path in sorted(HERE.glob("stories/*.yaml"))}
+    files["generated"] = {f"{seed}": pods.story(seed) for seed in range(*map(int, (FRESH_SEEDS or RECORDED_SEEDS).split("..")))}
     return {f"{file}/{name}": steps for file, stories in files.items() for name, steps in stories.items() if name[0] != "."}
 
 
 def load_recordings() -> dict[str, dict[str, Json]]:
     """By story and label."""
     recordings: dict[str, dict[str, Json]] = {}
-    for path in HERE.glob("recordings/*.jsonl"):
+    for path in RECORDINGS.glob("*.jsonl"):
         for name, label, seen in map(json.loads, path.read_text().splitlines()):
             recordings.setdefault(f"{path.stem}/{name}", {})[label] = seen
     return recordings
@@ -43,8 +51,9 @@ def save_recordings(recordings: dict[str, dict[str, Json]]) -> None:
         file, name = story.split("/")
         for label, seen in recordings.get(story, {}).items():
             files[file] = files.get(file, "") + json.dumps([name, label, seen], sort_keys=True, separators=(",", ":")) + "\n"
+    RECORDINGS.mkdir(exist_ok=True)
     for file, text in files.items():
-        (HERE / f"recordings/{file}.jsonl").write_text(text)
+        (RECORDINGS / f"{file}.jsonl").write_text(text)
 
 
 def settled(label: str, observe: Observe) -> Json:
@@ -122,7 +131,7 @@ def main() -> int:
                     print(fault, flush=True)
     if args.record:
         save_recordings(judge.recordings)
-    obsolete = [] if args.record or args.prefixes else judge.obsolete()
+    obsolete = [] if args.record or args.prefixes or FRESH_SEEDS else judge.obsolete()
     print(*obsolete, f"{len(stories)} stories, {len(printed)} faults", sep="\n")
     return int(bool(printed or obsolete))
 

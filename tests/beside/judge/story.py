@@ -11,13 +11,15 @@
 
 A TARGET is `pods`, `pods?labelSelector=app=a`, `pods/a` or `pods/a/status`. A PATTERN is a part of an object: each item of a list has
 to match some item, null matches an absent key, and "*" any value. With `as`, a write records its code and refusal, and `run` its output.
-`without: [.status.startTime, "*.message"]` leaves paths out of any record. $NAMESPACE, $NODE and $IMAGE are replaced everywhere.
+`without: [.status.startTime, "*.message"]` leaves paths out of any record. $NAMESPACE, $NODE and $IMAGE are replaced everywhere,
+and so is $WORK: the directory of the kubeconfig, which ends with the cluster. The kubelet's directory is $WORK/kubelet.
 A name that begins with a dot is no story, but a place for YAML anchors.
 
 Record only states that last: a record is read again and again, until it is as expected.
 """
 
 import json
+import os
 import secrets
 import shlex
 import time
@@ -65,8 +67,10 @@ class Story:
     def __init__(self, cluster: Cluster, steps: list[Json]) -> None:
         self.cluster = cluster
         self.namespace = f"story{secrets.token_hex(4)}"
-        self.names = {self.namespace: "NAMESPACE", cluster.node: "NODE"}
-        text = json.dumps(steps).replace("$NAMESPACE", self.namespace).replace("$NODE", cluster.node).replace("$IMAGE", IMAGE)
+        self.names = {os.path.dirname(cluster.kubeconfig): "WORK", self.namespace: "NAMESPACE", cluster.node: "NODE"}
+        text = json.dumps(steps).replace("$IMAGE", IMAGE)
+        for name, placeholder in self.names.items():
+            text = text.replace(f"${placeholder}", name)
         self.steps: list[Json] = json.loads(text)
         self.cluster_scoped: list[str] = []
 
@@ -151,7 +155,8 @@ class Story:
             if matching > 0 if count is None else matching == count:
                 return
         statuses = json.dumps([one.get("status") for one in objects])
-        raise StoryError(f"after {WAIT_SECONDS} s, {matching} of {target} match {json.dumps(pattern)}: {statuses}")
+        warnings = sorted({event["message"] for event in self.objects("events?fieldSelector=type=Warning")})
+        raise StoryError(f"after {WAIT_SECONDS} s, {matching} of {target} match {json.dumps(pattern)}: {warnings} {statuses}")
 
     def run(self, script: str) -> None:
         for _ in attempts(WAIT_SECONDS):

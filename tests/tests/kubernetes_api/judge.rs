@@ -3,7 +3,7 @@
 use std::{env, process::Command};
 
 use skep_tests::{
-    Cluster,
+    Cluster, Engine,
     kubernetes::{Tool, in_repository},
 };
 
@@ -11,7 +11,10 @@ use skep_tests::{
 fn stories_go_as_on_a_whole_kubernetes() {
     let image = Command::new(in_repository("tests/beside/judge/image")).status();
     assert!(image.expect("bash starts").success(), "the image is made");
-    let cluster = Cluster::start_listening(&[]);
+    let mut cluster = Cluster::prepare(Engine::shared());
+    cluster.listen();
+    cluster.set_args(&["--kubelet-dir", cluster.path("kubelet").to_str().unwrap()]);
+    cluster.up_and_wait();
     let config = cluster.path("config");
     let clients = in_repository("target/clients/bin");
     let path = format!("{}:{}", clients.display(), env::var("PATH").unwrap_or_default());

@@ -101,11 +101,20 @@ fn kube_apiserver_does_the_same_without_ipv4() {
 
 #[test]
 fn generated_documents_get_the_answers_of_kube_apiserver() {
+    compare_with_kube_apiserver("tests/beside/compare.py");
+}
+
+#[test]
+fn generated_certificates_get_the_verdicts_of_kube_apiserver() {
+    compare_with_kube_apiserver("tests/beside/certificates.py");
+}
+
+fn compare_with_kube_apiserver(script: &str) {
     let kubernetes = Apiserver::start();
     let skep = ControlPlane::on_loopback(1);
     let python = Tool::at(in_repository("target/python/bin/python"), &skep.config());
     let paths = [
-        in_repository("tests/beside/compare.py"),
+        in_repository(script),
         kubernetes.kubeconfig().to_owned(),
         skep.config(),
     ];
