@@ -48,11 +48,13 @@ pub(super) fn request(
     (annotated != *claim).then(|| Change::update(annotated))
 }
 
-/// True if the volume was created for the claim, which has yet to name it.
+/// True if the volume was created for the claim, which has yet to name it. A populator hands over one that is `Bound`, to a claim
+/// that has never had another.
 pub(super) fn is_made_for(volume: &PersistentVolume, claim: &PersistentVolumeClaim) -> bool {
     volume.belongs_to(&claim.metadata)
         && claim.spec.volume_name.is_empty()
         && !volume.metadata.is_deleting()
-        && !matches!(volume.status.phase, VolumePhase::Bound | VolumePhase::Released)
+        && volume.status.phase != VolumePhase::Released
+        && (volume.status.phase != VolumePhase::Bound || claim.abandoned().is_none())
         && claim.abandoned() != Some(&volume.metadata.name)
 }

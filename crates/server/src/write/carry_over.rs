@@ -1,7 +1,9 @@
 //! The fields of the live object that a client's write preserves.
 
 use skep_admission::keep_additions;
-use skep_api::{Namespace, Object, Secret, VolumePhase, default::NAMESPACE_FINALIZER, rollout};
+use skep_api::{
+    Namespace, Object, PersistentVolumeClaim, Secret, VolumePhase, default::NAMESPACE_FINALIZER, rollout,
+};
 use skep_controllers::autoscaler::autoscaler_of;
 use skep_state::State;
 
@@ -41,12 +43,6 @@ pub(super) fn carried_over(live: &Object, mut new: Object) -> Object {
         }
         (Object::Service(live), Object::Service(new)) => new.keep_allocated(live),
         (Object::PersistentVolumeClaim(live), Object::PersistentVolumeClaim(new)) => new.keep_binding(live),
-        // Otherwise another claim could bind the volume while pods use it.
-        (Object::PersistentVolume(live), Object::PersistentVolume(new))
-            if live.status.phase == VolumePhase::Bound =>
-        {
-            new.spec.claim_ref.clone_from(&live.spec.claim_ref);
-        }
         (Object::Pod(live), Object::Pod(new)) => {
             keep_additions(live, new);
             if new.spec.node_name.is_empty() {
@@ -61,6 +57,31 @@ pub(super) fn carried_over(live: &Object, mut new: Object) -> Object {
         _ => {}
     }
     new
+}
+
+/// A bound volume goes only to a claim that waits for it and is named by its uid, as a populator does. Without its claim, another could
+/// bind it while pods use it; with the uid of an exported manifest, it would be released and erased. Returns a warning for another claim.
+pub(super) fn keep_claim(state: &State, live: &Object, new: &mut Object) -> Option<String> {
+    let (Object::PersistentVolume(live), Object::PersistentVolume(new)) = (live, new) else {
+        return None;
+    };
+    let stated = new.holder();
+    let claim = stated
+        .as_ref()
+        .and_then(|(_, key)| state.get::<PersistentVolumeClaim>(key));
+    let is_handed_over = claim.is_some_and(|claim| {
+        let wanted = &claim.spec.volume_name;
+        new.belongs_to(&claim.metadata)
+            && (*wanted == live.metadata.name || wanted.is_empty() && claim.abandoned().is_none())
+    });
+    if live.status.phase != VolumePhase::Bound || is_handed_over {
+        return None;
+    }
+    new.spec.claim_ref.clone_from(&live.spec.claim_ref);
+    let ((_, stated), (_, kept)) = (stated?, live.holder()?);
+    (stated != kept).then(|| {
+        format!("spec.claimRef: the volume stays bound to {kept}: to hand it over, state the name and the uid of a claim without a volume")
+    })
 }
 
 /// The size of an autoscaled workload stays, whether the manifest states one or has stopped doing so.

@@ -129,6 +129,7 @@ impl<'a> View<'a> {
             mut warnings,
         } = self.admit(self.without_status(document), validation)?;
         warnings.extend(formerly_dropped::drop_again(live, &mut object));
+        warnings.extend(carry_over::keep_claim(self.state, live, &mut object));
         let object = match (self.target.subresource, live, object) {
             (Some(Subresource::Finalize), Object::Namespace(live), Object::Namespace(new)) => {
                 warnings.extend(carry_over::why_held(self.state, live, &new.spec.finalizers));

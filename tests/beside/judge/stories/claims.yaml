@@ -38,6 +38,21 @@ named-and-lost:
   - {<<: *claim, as: lost}
   - *events
 
+# As a volume populator does. A volume that counted as released meanwhile would be erased.
+handed-over:
+  - *new-volume
+  - *available
+  - create: {kind: PersistentVolumeClaim, metadata: {name: prime}, spec: *wanted}
+  - {wait: persistentvolumeclaims/prime, has: {status: {phase: Bound}}}
+  - {wait: persistentvolumes/$NAMESPACE, has: {status: {phase: Bound}}}
+  - *new-claim
+  - run: >-
+      kubectl patch pv $NAMESPACE -p "spec: {claimRef: {name: a, uid: '$(kubectl get pvc a -o jsonpath={.metadata.uid})'}}"
+  - *bound
+  - {delete: persistentvolumeclaims/prime}
+  - {wait: persistentvolumeclaims, count: 1}
+  - *volume
+
 first-consumer:
   - create: {kind: StorageClass, metadata: {name: $NAMESPACE}, provisioner: kubernetes.io/no-provisioner, volumeBindingMode: WaitForFirstConsumer}
   - *new-volume
