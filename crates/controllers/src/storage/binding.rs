@@ -80,6 +80,13 @@ impl<'a> Candidates<'a> {
         class_of(self.state, self.claim).filter(|class| is_wanted && external::provisions(class))
     }
 
+    /// True if a restore brings the volume, which an external provisioner has made for another claim.
+    pub(super) fn awaits_restore(&self) -> bool {
+        self.existing.is_empty()
+            && is_from_backup(self.claim)
+            && class_of(self.state, self.claim).is_some_and(external::provisions)
+    }
+
     /// True if the choice depends on where the first pod is scheduled.
     pub(super) fn waits_for_pod(&self) -> bool {
         let mode = class_of(self.state, self.claim).and_then(|class| class.volume_binding_mode);

@@ -222,6 +222,11 @@ fn unbound(state: &State, claim: &PersistentVolumeClaim) -> Step {
         );
         return external::request(claim, class, node).map_or(Step::Wait(EXTERNAL, message), Step::Write);
     }
+    if candidates.awaits_restore() {
+        let message =
+            "`skep backup restore` has yet to fill a volume for it; if that has been interrupted, repeat it";
+        return Step::Wait("Restoring", message.to_owned());
+    }
     let step = if candidates.waits_for_pod() {
         let message = "its volume is chosen when the first pod that uses it is scheduled";
         candidates

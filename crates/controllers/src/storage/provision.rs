@@ -35,11 +35,6 @@ impl<'a> Provision<'a> {
         }
         let class = class_of(state, claim).ok_or_else(|| no_class(state, claim))?;
         let name = &class.metadata.name;
-        if is_from_backup(claim) && class.driver().is_none() {
-            return Err(format!(
-                "skep restores backups only into its own classes, and {name} is none: name another class"
-            ));
-        }
         let driver = class
             .driver()
             .ok_or_else(|| format!("class {name} provisions no volumes: create one"))?;

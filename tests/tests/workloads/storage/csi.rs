@@ -1,13 +1,15 @@
 //! The tests' CSI driver in a pod: its calls beside those of a kubelet, and drivers that hang, lie or refuse.
 
-use std::fs;
+use std::{fs, thread};
 
 use nix::mount::{MntFlags, umount2};
+use serde_json::Value;
 use skep_tests::{
     Cluster, Engine, SLEEPER, assert_contains, assert_fails, eventually, kubernetes::in_repository, manifest,
+    words,
 };
 
-use super::{SOON, sh, shows, user};
+use super::{SOON, backups::schedule, sh, shows, user};
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_csi_driver");
 
@@ -251,6 +253,90 @@ fn a_shutdown_releases_volumes_before_their_driver_stops_and_its_cancellation_mo
     cluster.ok(&["agent", "shutdown", "--data-dir", &agent, "--cancel"]);
     assert_eq!(sh(cluster, "db", "cat /data/file").stdout, "kept\n");
     assert_eq!(csi_cluster.mounts(), 2, "staged and published");
+}
+
+/// Does the work of the external provisioner for the claim that asks for it.
+fn provision(cluster: &Cluster, handle: &str) {
+    let uid = eventually("a claim asks for a volume", SOON, || {
+        let claims = cluster.object("pvc")["items"].take();
+        let asks = |claim: &&Value| {
+            claim["metadata"]["annotations"]["volume.kubernetes.io/selected-node"].is_string()
+                && claim["metadata"]["annotations"]["volume.kubernetes.io/storage-provisioner"].is_string()
+                && claim["spec"]["volumeName"].is_null()
+        };
+        let meta = &claims.as_array()?.iter().find(asks)?["metadata"];
+        Some(format!("name: {}, uid: {}", meta["name"], meta["uid"]))
+    });
+    cluster.apply(&format!(
+        "{{apiVersion: v1, kind: PersistentVolume, metadata: {{name: {handle}}}, spec: {{storageClassName: cloud, accessModes: [ReadWriteOnce],
+          capacity: {{storage: 8Mi}}, persistentVolumeReclaimPolicy: Delete, claimRef: {{namespace: default, {uid}}},
+          csi: {{driver: test.csi.example.com, volumeHandle: {handle}}}}}}}"
+    ));
+}
+
+#[test]
+fn a_backup_goes_onto_a_new_volume_of_a_driver_before_any_pod_sees_that() {
+    let csi_cluster = CsiCluster::with_claim();
+    let cluster = &csi_cluster.0;
+    cluster.apply(
+        "{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: cloud}, provisioner: test.csi.example.com,
+          volumeBindingMode: WaitForFirstConsumer}",
+    );
+    fs::create_dir(cluster.path("repository")).unwrap();
+    schedule(cluster, &csi_cluster.path("repository"));
+    cluster.apply(&user("db", &["data"]));
+    assert_eq!(sh(cluster, "db", "echo 42 >/data/rows").code, 0);
+    cluster.ok(&words("backup now nightly"));
+    cluster.ok(&words("delete pod/db pvc/data"));
+    let restore = words("backup restore nightly -n default --claim data --class cloud");
+
+    let mut interrupted = cluster.command(&restore).spawn().unwrap();
+    csi_cluster.set_fault("NodeStageVolume", "14");
+    provision(cluster, "first");
+    shows(cluster, &words("get pv first"), "Bound");
+    interrupted.kill().unwrap();
+    interrupted.wait().unwrap();
+    cluster.apply(&user("early", &["data"]));
+    shows(
+        cluster,
+        &words("describe pvc data"),
+        "has yet to fill a volume for it",
+    );
+    csi_cluster.set_fault("NodeStageVolume", "");
+
+    thread::scope(|threads| {
+        threads.spawn(|| provision(cluster, "second"));
+        cluster.ok(&restore);
+    });
+    assert_eq!(
+        sh(cluster, "early", "ls -A /data; cat /data/rows").stdout,
+        "rows\n42\n"
+    );
+    assert_eq!(
+        cluster.ok(&words("get pvc -o name")),
+        "persistentvolumeclaim/data\n"
+    );
+    assert_eq!(cluster.object("pv/first")["status"]["phase"], "Released");
+
+    let stale = r#"{"spec": {"claimRef": {"name": "gone", "uid": "of-an-export"}}}"#;
+    let patched = cluster.skep(&["patch", "pv", "second", "-p", stale]);
+    assert_contains(&patched.stderr, "the volume stays bound to default/data");
+    assert_eq!(cluster.object("pv/second")["spec"]["claimRef"]["name"], "data");
+
+    cluster.ok(&words("delete pod early"));
+    thread::scope(|threads| {
+        threads.spawn(|| provision(cluster, "third"));
+        cluster.ok(&[&restore[..], &["--replace"]].concat());
+    });
+    assert_eq!(cluster.object("pvc/data")["spec"]["volumeName"], "third");
+    assert_eq!(
+        cluster.object("pv/second")["spec"]["persistentVolumeReclaimPolicy"],
+        "Retain"
+    );
+    assert_eq!(
+        fs::read_to_string(cluster.path("store/third/rows")).unwrap(),
+        "42\n"
+    );
 }
 
 #[test]

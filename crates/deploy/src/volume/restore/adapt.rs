@@ -17,6 +17,7 @@ use super::{
     decision::Action,
     objects::claim,
     placement::Nodes,
+    provisioner::provisions,
     step::{Role, Step},
 };
 use crate::volume::relocate::check_replicable;
@@ -101,7 +102,7 @@ pub(super) async fn to_cluster(
                 );
             }
             if step.action != Action::Keep {
-                check_fillable(&class, &present)?;
+                check_fillable(&class, &present, step)?;
                 if known.insert(class.clone()) {
                     ensure!(
                         restore.options.class.is_none(),
@@ -125,13 +126,17 @@ pub(super) async fn to_cluster(
     Ok(())
 }
 
-/// Another provisioner would give the claim an empty disk.
-fn check_fillable(class: &str, present: &[StorageClass]) -> anyhow::Result<()> {
-    let (own, others): (Vec<_>, Vec<_>) = present.iter().partition(|one| one.driver().is_some());
+/// A stack's home needs a volume that skep manages.
+fn check_fillable(class: &str, present: &[StorageClass], step: &Step<'_>) -> anyhow::Result<()> {
+    let is_home = matches!(step.role, Role::Home(_));
+    let (fit, others): (Vec<_>, Vec<_>) = present
+        .iter()
+        .partition(|one| one.driver().is_some() || !is_home && provisions(one));
     ensure!(
         others.iter().all(|one| one.metadata.name != class),
-        "nothing was restored, as skep cannot fill the volumes of class {class}: pass --class with one of [{}]",
-        Vec::from_iter(own.iter().map(|one| one.metadata.name.as_str())).join(", ")
+        "nothing was restored, as class {class} provisions no volume for {}: pass --class with one of [{}]",
+        step.target,
+        Vec::from_iter(fit.iter().map(|one| one.metadata.name.as_str())).join(", ")
     );
     Ok(())
 }

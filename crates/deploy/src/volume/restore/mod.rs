@@ -12,6 +12,7 @@ mod objects;
 mod passwords;
 mod placement;
 mod plan;
+mod provisioner;
 mod site;
 mod step;
 mod transfer;

@@ -10,7 +10,8 @@ use anyhow::{Context as _, anyhow, bail, ensure};
 use futures::{TryStreamExt, stream};
 use serde_json::{Value, json};
 use skep_api::{
-    ClaimPhase, PersistentVolume, PersistentVolumeClaim, Pod, PodPhase, ReclaimPolicy, STORAGE, VolumeLimit,
+    ClaimPhase, ObjectKey, PersistentVolume, PersistentVolumeClaim, Pod, PodPhase, ReclaimPolicy, STORAGE,
+    StorageClass, VolumeLimit,
     well_known::{FROM_BACKUP, MOVING_FROM, SELECTED_NODE},
 };
 use skep_client::{ResourceId, errors, format, live};
@@ -23,6 +24,7 @@ use super::{
     existing::{self, claim_id},
     objects,
     plan::Plan,
+    provisioner::{self, Intermediate},
     step::{Role, Step},
     unfilled::Unfilled,
 };
@@ -176,21 +178,36 @@ async fn release(restore: Restore<'_>, step: &Step<'_>, planned: Option<&Value>)
 async fn carry_out(restore: Restore<'_>, step: &Step<'_>) -> anyhow::Result<bool> {
     let target = &step.target;
     let name = restore.options.name(target);
-    let written = match (&step.action, target, step.volume()) {
-        (Action::Fail(why), ..) => bail!("{name}: {why}"),
-        (Action::Keep, ..) => return Ok(false),
-        (_, Source::Claim(key), Some(volume)) => provision(restore, step, &claim_id(key), volume)
-            .await
-            .map(|()| true),
-        _ => fill_in_place(restore, step).await,
-    };
-    let written = written.map_err(|error| {
+    let waits = |error| {
         errors::after(
             format!("{name} still waits for its data (repeat the command)"),
             &error,
         )
-    })?;
-    let found = existing::data(restore, target, Lineage::Continued).await;
+    };
+    let written = match (&step.action, target, step.volume()) {
+        (Action::Fail(why), ..) => bail!("{name}: {why}"),
+        (Action::Keep, ..) => return Ok(false),
+        (_, Source::Claim(key), Some(volume)) => match of_provisioner(restore, key).await.map_err(waits)? {
+            Some(claim) => {
+                return Box::pin(populate(restore, step, &claim, volume))
+                    .await
+                    .map(|()| true)
+                    .map_err(waits);
+            }
+            None => provision(restore, step, &claim_id(key), volume)
+                .await
+                .map(|()| true),
+        },
+        _ => fill_in_place(restore, step).await,
+    };
+    let written = written.map_err(waits)?;
+    confirm(restore, step, target).await.map(|()| written)
+}
+
+/// Has the node see the data at the place where it was written.
+async fn confirm(restore: Restore<'_>, step: &Step<'_>, place: &Source) -> anyhow::Result<()> {
+    let name = restore.options.name(&step.target);
+    let found = existing::data(restore, place, Lineage::Continued).await;
     let is_there = match &found {
         TargetState::Files(_) => true,
         TargetState::Empty(_) => {
@@ -205,7 +222,51 @@ async fn carry_out(restore: Restore<'_>, step: &Step<'_>) -> anyhow::Result<bool
         is_there,
         "{name} was restored, but its node finds no data there now"
     );
-    Ok(written)
+    Ok(())
+}
+
+/// The claim, if another program provisions the volumes of its class.
+async fn of_provisioner(
+    restore: Restore<'_>,
+    key: &ObjectKey,
+) -> anyhow::Result<Option<PersistentVolumeClaim>> {
+    let claim = live::get_as::<PersistentVolumeClaim>(restore.ctx, &claim_id(key)).await?;
+    ensure!(
+        claim.metadata.annotations.contains_key(FROM_BACKUP),
+        "somebody else has created it meanwhile"
+    );
+    let classes = live::list_as::<StorageClass>(restore.ctx, "", "").await?;
+    let class = classes
+        .iter()
+        .find(|class| class.metadata.name == claim.spec.class());
+    Ok(class.is_some_and(provisioner::provisions).then_some(claim))
+}
+
+async fn populate(
+    restore: Restore<'_>,
+    step: &Step<'_>,
+    claim: &PersistentVolumeClaim,
+    saved: &PersistentVolume,
+) -> anyhow::Result<()> {
+    let id = claim_id(&claim.metadata.key());
+    let intermediate = Intermediate::of(restore, claim);
+    // Otherwise an earlier attempt has filled the volume.
+    if claim.spec.volume_name.is_empty() {
+        intermediate.mount(&step.node).await?;
+        upload(
+            restore,
+            step,
+            &intermediate.source(),
+            VolumeOperation::RestoreInPlace,
+        )
+        .await?;
+        confirm(restore, step, &intermediate.source()).await?;
+    }
+    intermediate.hand_over().await?;
+    let bound = await_claim(restore, &id, |claim| claim.status.phase == ClaimPhase::Bound).await?;
+    take_settings(restore, &bound, saved).await?;
+    intermediate.remove().await?;
+    fill::finish(restore.ctx, &id).await
 }
 
 async fn provision(
@@ -216,22 +277,32 @@ async fn provision(
 ) -> anyhow::Result<()> {
     let ctx = restore.ctx;
     let claim = await_claim(restore, id, |claim| !claim.spec.volume_name.is_empty()).await?;
-    ensure!(
-        claim.metadata.annotations.contains_key(FROM_BACKUP),
-        "somebody else has created it meanwhile"
-    );
-    let mut settings = json!({"metadata": {"labels": saved.metadata.labels}});
-    if saved.spec.persistent_volume_reclaim_policy == ReclaimPolicy::Retain {
-        settings["spec"]["persistentVolumeReclaimPolicy"] = "Retain".into();
-    }
-    live::merge(ctx, &volume_id(&claim), "", settings).await?;
+    take_settings(restore, &claim, saved).await?;
     if !live::get_as::<PersistentVolume>(ctx, &volume_id(&claim))
         .await?
         .is_usable()
     {
-        upload(restore, step, VolumeOperation::Restore).await?;
+        upload(restore, step, &step.target, VolumeOperation::Restore).await?;
     }
     fill::finish(ctx, id).await
+}
+
+/// Gives the claim's new volume the labels of the saved one, and its policy `Retain`.
+async fn take_settings(
+    restore: Restore<'_>,
+    claim: &PersistentVolumeClaim,
+    saved: &PersistentVolume,
+) -> anyhow::Result<()> {
+    // The labels of a zone describe the old disk.
+    let mut labels = saved.metadata.labels.clone();
+    labels.retain(|key, _| !key.starts_with("topology.") && !key.starts_with("failure-domain."));
+    let mut settings = json!({"metadata": {"labels": labels}});
+    if saved.spec.persistent_volume_reclaim_policy == ReclaimPolicy::Retain {
+        settings["spec"]["persistentVolumeReclaimPolicy"] = "Retain".into();
+    }
+    live::merge(restore.ctx, &volume_id(claim), "", settings)
+        .await
+        .map(drop)
 }
 
 async fn fill_in_place(restore: Restore<'_>, step: &Step<'_>) -> anyhow::Result<bool> {
@@ -256,7 +327,7 @@ async fn fill_in_place(restore: Restore<'_>, step: &Step<'_>) -> anyhow::Result<
         restore.format >= since,
         "this needs all servers at format {since}: upgrade them"
     );
-    upload(restore, step, VolumeOperation::RestoreInPlace)
+    upload(restore, step, &step.target, VolumeOperation::RestoreInPlace)
         .await
         .map(|()| true)
 }
@@ -276,11 +347,16 @@ async fn await_claim(
     })?
 }
 
-async fn upload(restore: Restore<'_>, step: &Step<'_>, operation: VolumeOperation) -> anyhow::Result<()> {
+async fn upload(
+    restore: Restore<'_>,
+    step: &Step<'_>,
+    place: &Source,
+    operation: VolumeOperation,
+) -> anyhow::Result<()> {
     let label = restore.options.name(&step.target);
     let mut start = VolumeStart {
         existing: restore.options.existing.into(),
-        ..step.target.start(operation)
+        ..place.start(operation)
     };
     if matches!(step.role, Role::Home(_)) {
         let empty_archive =

@@ -51,7 +51,7 @@ impl Unfilled {
         restore.backup.sources().filter(is_skipped).map(skipped).collect()
     }
 
-    /// The claims of CSI drivers that have no step: skep cannot write to their volumes.
+    /// The claims of CSI drivers that have no step: without `--class`, they keep their volumes.
     pub(super) async fn of_drivers(
         restore: Restore<'_>,
         inventory: &Inventory<'_>,
