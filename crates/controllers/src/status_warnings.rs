@@ -2,7 +2,8 @@
 
 use skep_admission::privileges;
 use skep_api::{
-    Condition, ConditionStatus, ConfigMap, Kind, Node, Object, ObjectKey, secret_operators::OperatorKind,
+    Condition, ConditionStatus, ConfigMap, CustomObject, Kind, Node, Object, ObjectKey,
+    secret_operators::OperatorKind,
 };
 use skep_net_plan::dns_config::DnsConfig;
 use skep_state::State;
@@ -33,13 +34,19 @@ pub fn unserved(state: &State) -> Vec<(Kind, ObjectKey, String)> {
     let of_object =
         |object: &Object| Some((object.kind(), object.key(), privileges::unserved(state, object)?));
     let mut found = Vec::from_iter(objects.filter_map(|object| of_object(object)));
+    let for_programs = counterparts::unserved(state);
+    let is_named = |object: &CustomObject| {
+        for_programs
+            .iter()
+            .any(|(kind, key, _)| *kind == object.kind && *key == object.metadata.key())
+    };
     let gateways = gateway::warnings(state)
         .into_iter()
-        .filter(|(name, ..)| !name.kind.is_route());
+        .filter(|(name, object, _)| !name.kind.is_route() && !is_named(object));
     found.extend(gateways.map(|(_, object, problem)| (object.kind, object.metadata.key(), problem)));
     found.extend(attachment::warnings(state).map(|(key, problem)| (Kind::Pod, key, problem)));
     found.extend(dns_warning(state).map(|problem| (Kind::ConfigMap, DnsConfig::key(), problem)));
-    found.extend(counterparts::unserved(state));
+    found.extend(for_programs);
     found
 }
 

@@ -181,8 +181,12 @@ fn objects_that_nobody_serves_are_named() {
         "{apiVersion: apps/v1, kind: DaemonSet, metadata: {name: cni}, spec: {selector: {matchLabels: {a: b}}, template: {
         metadata: {labels: {a: b}}, spec: {volumes: [{name: v, hostPath: {path: /etc/cni/net.d/}}], nodeSelector: {a: b},
         containers: [{name: c, image: c, volumeMounts: [{name: v, mountPath: /host}]}]}}}}",
+        "{apiVersion: gateway.networking.k8s.io/v1, kind: Gateway, metadata: {name: edge},
+        spec: {gatewayClassName: istio, listeners: [{name: http, port: 80, protocol: HTTP}]}}",
     ] {
-        sim.create(manifest(text));
+        let document = skep_api::yaml::documents(text).unwrap().remove(0);
+        let decoded = sim.state.decode(document, skep_api::admit::Validation::Strict);
+        sim.create(decoded.unwrap().object);
     }
     sim.settle();
     let lines = unserved(&sim.state)
@@ -192,6 +196,7 @@ fn objects_that_nobody_serves_are_named() {
         Ingress default/web: nobody serves it, as there is no IngressClass traefik: install its controller, or name the class skep
         Service default/web: it has no address: it waits for the balancer of the class a.example/b
         DaemonSet default/cni: it installs a CNI plug-in, which has no effect: skep connects pods itself, and calls none
+        Gateway default/edge: nobody serves it, as there is no GatewayClass istio: install its controller and the definitions of the Gateway API, which it may look for, or name the class skep
     "#]].assert_eq(&String::from_iter(lines));
 }
 
