@@ -258,7 +258,7 @@ impl ServerCertVerifier for Verifier {
             )) => Err(explained(UNSUPPORTED_SIGNATURE)),
             // rustls has no variant for this error of webpki.
             Err(Error::InvalidCertificate(CertificateError::Other(error)))
-                if error.to_string().contains("CaUsedAsEndEntity") =>
+                if error.0.downcast_ref() == Some(&webpki::Error::CaUsedAsEndEntity) =>
             {
                 Err(explained(MARKED_AS_CA))
             }

@@ -237,7 +237,7 @@ impl From<Failure> for ApiError {
                 ..
             } => error.code = code.try_into().unwrap_or(error.code),
             Failure::Denial(denial) => {
-                error = Self::from(denial.failure).denied(&denial.reason, denial.warnings)
+                error = Self::from(denial.failure).denied(&denial.reason, denial.warnings);
             }
             Failure::ListExpired { rest, .. } => error.next = Some(rest),
             _ => {}

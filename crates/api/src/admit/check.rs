@@ -182,7 +182,7 @@ impl Checker {
         match self.validation {
             Validation::Strict => {
                 self.errors
-                    .push(path, Reason::Unknown, format!("is not a known field{hint}"))
+                    .push(path, Reason::Unknown, format!("is not a known field{hint}"));
             }
             Validation::Warn => self.warn(format!("unknown field {:?} is dropped{hint}", path.to_string())),
             Validation::Ignore => {}

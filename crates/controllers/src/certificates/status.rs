@@ -27,7 +27,7 @@ pub fn status(
     match step {
         Step::Keep(_) => forget_failures(&mut status),
         Step::Blocked { reason, message } => {
-            set(&mut status, certificate, ISSUING, false, reason, message, now)
+            set(&mut status, certificate, ISSUING, false, reason, message, now);
         }
         Step::Issue(_) | Step::Wait(_) => {}
     }

@@ -116,7 +116,7 @@ impl<'a> Chain<'a> {
         for step in STEPS {
             match step {
                 Step::Server(ServerStep::MutatingAdmissionWebhook) => {
-                    is_changed = self.mutate(&mut object, complete).await?
+                    is_changed = self.mutate(&mut object, complete).await?;
                 }
                 Step::Server(ServerStep::ValidatingAdmissionPolicy) => self.enforce_policies(&object)?,
                 Step::Server(ServerStep::ValidatingAdmissionWebhook) => self.validate(&object).await?,

@@ -1,6 +1,6 @@
 //! Builds the specifications of a pod's containers: gathers the node's inputs for [`skep_agent_node::spec`], which does no I/O.
 
-use std::sync::Arc;
+use std::{error::Error, sync::Arc};
 
 use skep_agent_node::{
     MachineFacts,
@@ -95,7 +95,9 @@ pub(super) async fn container(
         // The engine's tag may stand for another image than the checked or pinned one, or than in the cluster.
         spec.image.clone_from(&image.id);
     }
-    add_account(job, &image, &mut spec).await?;
+    add_account(job, &image, &mut spec)
+        .await
+        .map_err(|error| error.to_string())?;
     join_target(job, &mut spec);
     storage::complete(&job.executor.storage, volumes, container, &mut spec)
         .await
@@ -226,7 +228,11 @@ fn with_devices(vars: Vec<(String, String)>, devices: &[(String, String)]) -> Ve
     all
 }
 
-async fn add_account(job: &Job, image: &ImageInfo, spec: &mut ContainerSpec) -> Result<(), String> {
+async fn add_account(
+    job: &Job,
+    image: &ImageInfo,
+    spec: &mut ContainerSpec,
+) -> Result<(), Box<dyn Error + Send + Sync>> {
     let pod = &job.desired.pod;
     let Some(user) = Account::needed(pod, spec, image).map(str::to_owned) else {
         return Ok(());
@@ -235,9 +241,8 @@ async fn add_account(job: &Job, image: &ImageInfo, spec: &mut ContainerSpec) -> 
         .executor
         .accounts
         .get(&*job.executor.runtime, &image.id, &user)
-        .await;
-    let account = account.map_err(|error| error.to_string())?;
-    Account::apply(account.as_ref(), &user, pod, spec).map_err(|error| error.to_string())
+        .await?;
+    Ok(Account::apply(account.as_ref(), &user, pod, spec)?)
 }
 
 /// NVIDIA's plug-in and exporter see all GPUs without being privileged.

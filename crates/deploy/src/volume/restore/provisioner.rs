@@ -114,11 +114,12 @@ impl<'a> Intermediate<'a> {
         ResourceId::new(kind, &self.key.namespace, &self.key.name)
     }
 
-    fn metadata(&self) -> Value {
+    fn metadata(&self, labels: &Value, annotations: &Value) -> Value {
         let meta = &self.claim.metadata;
         let owner =
             json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "name": meta.name, "uid": meta.uid});
-        json!({"namespace": self.key.namespace, "name": self.key.name, "ownerReferences": [owner]})
+        json!({"namespace": self.key.namespace, "name": self.key.name, "ownerReferences": [owner],
+            "labels": labels, "annotations": annotations})
     }
 
     fn claim_document(&self) -> Value {
@@ -134,14 +135,16 @@ impl<'a> Intermediate<'a> {
                 .into_iter()
                 .filter_map(|name| Some((name, wanted.get(name)?.clone()))),
         );
-        json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": self.metadata(), "spec": spec})
+        let metadata = self.metadata(&json!({}), &json!({}));
+        json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata, "spec": spec})
     }
 
     /// It passes the level `restricted` of pod security.
     fn pod_document(&self, node: &str, resources: &Value) -> Value {
-        let mut metadata = self.metadata();
-        metadata["labels"] = json!({"sidecar.istio.io/inject": "false"});
-        metadata["annotations"] = json!({"linkerd.io/inject": "disabled"});
+        let metadata = self.metadata(
+            &json!({"sidecar.istio.io/inject": "false"}),
+            &json!({"linkerd.io/inject": "disabled"}),
+        );
         let container = json!({
             "name": "none", "image": IMAGE, "imagePullPolicy": "Never", "resources": resources,
             "volumeMounts": [{"name": "data", "mountPath": "/data"}],
