@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use anyhow::{Context as _, ensure};
+use anyhow::{Context as _, bail, ensure};
 use serde_json::{Value, json};
 use skep_api::{
     NodeSelector, PersistentVolume, StorageClass, StorageDriver,
+    format::COUNTERPARTS_SINCE,
     stack::{DIRECTORY, STACK},
     well_known::{FROM_BACKUP, SELECTED_NODE},
 };
@@ -102,7 +103,8 @@ pub(super) async fn to_cluster(
                 );
             }
             if step.action != Action::Keep {
-                check_fillable(&class, &present, step)?;
+                let is_home = matches!(step.role, Role::Home(_));
+                check_fillable(&class, &present, is_home, restore.format)?;
                 if known.insert(class.clone()) {
                     ensure!(
                         restore.options.class.is_none(),
@@ -126,19 +128,28 @@ pub(super) async fn to_cluster(
     Ok(())
 }
 
-/// A stack's home needs a volume that skep manages.
-fn check_fillable(class: &str, present: &[StorageClass], step: &Step<'_>) -> anyhow::Result<()> {
-    let is_home = matches!(step.role, Role::Home(_));
-    let (fit, others): (Vec<_>, Vec<_>) = present
+/// Another program's class does not serve for a stack's home. Older servers would have it give the claim an empty disk.
+fn check_fillable(class: &str, present: &[StorageClass], is_home: bool, format: u32) -> anyhow::Result<()> {
+    let Some(other) = present
         .iter()
-        .partition(|one| one.driver().is_some() || !is_home && provisions(one));
-    ensure!(
-        others.iter().all(|one| one.metadata.name != class),
-        "nothing was restored, as class {class} provisions no volume for {}: pass --class with one of [{}]",
-        step.target,
-        Vec::from_iter(fit.iter().map(|one| one.metadata.name.as_str())).join(", ")
-    );
-    Ok(())
+        .find(|one| one.metadata.name == class && one.driver().is_none())
+    else {
+        return Ok(());
+    };
+    let why = if !provisions(other) {
+        "provisions no volumes".to_owned()
+    } else if is_home {
+        "cannot hold the paths of a stack".to_owned()
+    } else if format < COUNTERPARTS_SINCE {
+        format!("needs all servers at format {COUNTERPARTS_SINCE}")
+    } else {
+        return Ok(());
+    };
+    let own = present.iter().filter(|one| one.driver().is_some());
+    bail!(
+        "nothing was restored, as class {class} {why}: pass --class with one of [{}]",
+        Vec::from_iter(own.map(|one| one.metadata.name.as_str())).join(", ")
+    )
 }
 
 /// Empty for the volume of an image, which had no class.
@@ -178,4 +189,39 @@ fn class_of(volume: &PersistentVolume, name: &str, claim: &Value) -> Value {
         class["metadata"]["labels"][STACK] = stack.into();
     }
     class
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_class_that_would_leave_the_claim_without_its_data_is_refused() {
+        let classes = [
+            ("local", "skep.io/local"),
+            ("ebs", "ebs.csi.aws.com"),
+            ("manual", StorageClass::NO_PROVISIONER),
+        ];
+        let classes = classes.map(|(name, provisioner)| {
+            let mut class = StorageClass {
+                provisioner: provisioner.to_owned(),
+                ..StorageClass::default()
+            };
+            class.metadata.name = name.to_owned();
+            class
+        });
+        for (class, is_home, format, why) in [
+            ("local", true, 22, None),
+            ("ebs", false, 23, None),
+            ("ebs", false, 22, Some("needs all servers at format 23")),
+            ("ebs", true, 23, Some("cannot hold the paths of a stack")),
+            ("manual", false, 23, Some("provisions no volumes")),
+        ] {
+            let refusal = check_fillable(class, &classes, is_home, format).err();
+            let expected = why.map(|why| {
+                format!("nothing was restored, as class {class} {why}: pass --class with one of [local]")
+            });
+            assert_eq!(refusal.map(|error| error.to_string()), expected);
+        }
+    }
 }
