@@ -5,7 +5,7 @@ use skep_state::{Handover, State, StateEvent};
 
 use crate::{Context, Controller, Reconciled, garbage::without_finalizer};
 
-/// Its keys are uids.
+/// Reconciles by uid, as the objects are of any kind.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LeftFinalizers;
 

@@ -9,7 +9,6 @@ use crate::{Context, Controller, Reconciled, gateway};
 
 const MANAGERS: [&str; 3] = [slices::MANAGER, mirror::MANAGER, gateway::NAME];
 
-/// Its keys are those of slices.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct StraySliceController;
 

@@ -147,7 +147,7 @@ impl Scheduling {
             self.forget(&event.key);
             return frees;
         };
-        // It keeps its room.
+        // A pod whose binding is under review keeps its room.
         if wants_node(pod) && self.held.defers(&event.key) {
             return frees;
         }

@@ -16,7 +16,6 @@ use super::{
 };
 use crate::{Context, Controller, Reconciled, garbage::without_finalizer, pods::status_change};
 
-/// Its keys are those of contents.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Snapshotter;
 

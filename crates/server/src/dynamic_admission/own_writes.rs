@@ -37,7 +37,7 @@ type Rules = (Vec<Hook>, Vec<Selection>);
 /// The kind, the subresource and the operation of a write.
 type Target = (Kind, &'static str, u8);
 
-/// One change as a request.
+/// A controller's change, in the terms of an admission request.
 struct Write<'a> {
     operation: OperationType,
     kind: Kind,
