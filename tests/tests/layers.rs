@@ -363,10 +363,10 @@ fn pure_crates_hold_no_clock_no_async_and_no_input_or_output() {
     );
 }
 
-/// Names below `skep.io` that are no marks: API versions, drivers, controllers, types of Secrets, images, and keys in kubeconfigs,
-/// audit events and a user's `extra`.
+/// Names below `skep.io` that are no marks: API versions, drivers, controllers, classes, types of Secrets, images, and keys in
+/// kubeconfigs, audit events and a user's `extra`.
 const NO_MARKS: &str = "v1 local nfs docker replicated ingress gateway ca join-token revoked sealing-keys release values \
-    holder receiver up fleet subject groups-omitted";
+    holder receiver up fleet subject groups-omitted load-balancer";
 
 #[test]
 fn code_names_marks_only_by_the_table() {
