@@ -28,32 +28,17 @@ pub(crate) fn check(review: &Review<'_>, object: &Object) -> Outcome {
     let state = review.state;
     match object {
         Object::Namespace(namespace) => check_setting(namespace),
-        Object::Certificate(one) => Ok(ignored(state, one.spec.unimplemented())),
-        Object::Issuer(one) => Ok(ignored(state, one.spec.unimplemented())),
-        Object::ClusterIssuer(one) => Ok(ignored(state, one.spec.unimplemented())),
         _ if object.kind() == Kind::Lease => check_lease(state, &object.meta().name),
-        _ => Ok(Vec::new()),
+        _ if state.is_handed_over(Counterpart::CertManager) => Ok(Vec::new()),
+        _ => Ok(Vec::from_iter(
+            Unimplemented::of(object).iter().map(ToString::to_string),
+        )),
     }
 }
 
 /// Why skep does nothing for an object with this field.
 pub fn needs_cert_manager(field: &str) -> String {
     format!("{field} is not implemented by skep: install cert-manager, or remove it")
-}
-
-fn ignored(state: &State, fields: Vec<Unimplemented>) -> Vec<String> {
-    if state.is_handed_over(Counterpart::CertManager) {
-        return Vec::new();
-    }
-    let warning = |Unimplemented { field, is_blocking }| {
-        let effect = if is_blocking {
-            "nothing is issued"
-        } else {
-            "it has no effect"
-        };
-        format!("{field}: is not implemented by skep: {effect} until cert-manager runs")
-    };
-    fields.into_iter().map(warning).collect()
 }
 
 /// Such a program acts only while it holds its Lease, and logs why it cannot have it.

@@ -22,7 +22,7 @@ pub enum Validation {
     Strict,
     /// They are dropped with a warning.
     Warn,
-    /// They are dropped silently; fields that concern security are still errors.
+    /// They are dropped silently.
     Ignore,
 }
 

@@ -1,8 +1,10 @@
 //! The fields of Certificates and issuers that only cert-manager implements. skep stores them for it.
 
+use std::fmt;
+
 use serde_json::Value;
 
-use crate::{AcmeDns01, CertificateSpec, IssuerReference, IssuerSpec, X509Subject};
+use crate::{AcmeDns01, CertificateSpec, IssuerReference, IssuerSpec, Object, X509Subject};
 
 /// A stated field that skep does not implement.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -11,6 +13,33 @@ pub struct Unimplemented {
     pub field: String,
     /// True if skep issues nothing, because the result would be wrong; false if it only ignores the field.
     pub is_blocking: bool,
+}
+
+impl Unimplemented {
+    /// Those that an object of any kind states.
+    pub fn of(object: &Object) -> Vec<Self> {
+        match object {
+            Object::Certificate(one) => one.spec.unimplemented(),
+            Object::Issuer(one) => one.spec.unimplemented(),
+            Object::ClusterIssuer(one) => one.spec.unimplemented(),
+            _ => Vec::new(),
+        }
+    }
+}
+
+impl fmt::Display for Unimplemented {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let effect = if self.is_blocking {
+            "nothing is issued"
+        } else {
+            "it has no effect"
+        };
+        write!(
+            f,
+            "{}: is not implemented by skep: {effect} until cert-manager runs",
+            self.field
+        )
+    }
 }
 
 impl IssuerReference {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 use skep_api::{
-    ApplicationSource, FieldError, FromValue as _, Reason, SourceType,
+    ApplicationSource, FromValue as _, Object, Reason, SourceType, Unimplemented,
     admit::{self, Validation},
     custom::Catalog,
     format,
@@ -100,19 +100,16 @@ impl Cluster {
             }
         }
         self.note_missing(&mut outcome.notes);
-        self.note_refused(&mut outcome.notes);
+        self.note_unsupported(&mut outcome.notes);
     }
 
-    fn note_refused(&self, notes: &mut Notes) {
+    fn note_unsupported(&self, notes: &mut Notes) {
         let mut catalog = Catalog::default();
         catalog.add_bundled(format::NEWEST);
         let objects = self.objects.values().flatten().flatten();
         for object in objects.filter(|object| !is_application(object)) {
-            for error in unsupported(&catalog, object) {
-                notes.add(
-                    &json::title(object),
-                    format!("skep refuses this object, and with it its application: {error}"),
-                );
+            for note in unsupported(&catalog, object) {
+                notes.add(&json::title(object), note);
             }
         }
     }
@@ -188,24 +185,32 @@ pub(super) async fn objects(repository: &Repository, application: &Value) -> any
 }
 
 /// The version or the fields that skep lacks, if it has the kind. Values are not judged, as they may be variables or encrypted.
-fn unsupported(catalog: &Catalog, object: &Value) -> Vec<FieldError> {
+fn unsupported(catalog: &Catalog, object: &Value) -> Vec<String> {
     let (group, _) = text(&object["apiVersion"]).split_once('/').unwrap_or_default();
-    if !catalog
+    let Some(kind) = catalog
         .kinds()
-        .any(|kind| kind.group() == group && object["kind"] == kind.as_str())
-    {
+        .find(|kind| kind.group() == group && object["kind"] == kind.as_str())
+    else {
         return Vec::new();
-    }
+    };
     let mut judged = object.clone();
     json::take(&mut judged, "sops");
     skep_api::autoscaler_v1::upgrade(&mut judged);
-    let mut errors = admit::decode_in(catalog, judged, None, Validation::Strict)
+    let stored = Object::from_document(kind, judged.clone());
+    let for_cert_manager = stored
+        .iter()
+        .flat_map(Unimplemented::of)
+        .map(|field| field.to_string());
+    admit::decode_in(catalog, judged, None, Validation::Strict)
         .err()
-        .unwrap_or_default();
-    errors.retain(|error| {
-        error.field == "apiVersion" || matches!(error.reason, Reason::NotImplemented | Reason::Unknown)
-    });
-    errors
+        .into_iter()
+        .flatten()
+        .filter(|error| {
+            error.field == "apiVersion" || matches!(error.reason, Reason::NotImplemented | Reason::Unknown)
+        })
+        .map(|error| format!("skep refuses this object, and with it its application: {error}"))
+        .chain(for_cert_manager)
+        .collect()
 }
 
 fn compare_objects(converter: &Converter<'_>, old: &[Value], new: &[Value], errors: &mut Notes) {
