@@ -78,8 +78,45 @@ fn check_setting(namespace: &Namespace) -> Outcome {
         );
         return Err(vec![FieldError::new(field, Reason::Invalid, message)]);
     }
+    let is_repeated = |program: &Counterpart| {
+        Handover::entries(text)
+            .filter(|(name, _)| *name == program.name())
+            .count()
+            > 1
+    };
+    if let Some(program) = Counterpart::ALL.into_iter().find(is_repeated) {
+        let message = format!("names {} twice: keep one entry", program.name());
+        return Err(vec![FieldError::new(field, Reason::Invalid, message)]);
+    }
     let is_misplaced = namespace.metadata.name != "kube-system";
     Ok(Vec::from_iter(
         is_misplaced.then(|| format!("{field}: has an effect only on kube-system")),
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_setting_names_each_program_once_with_a_known_value() {
+        for (text, fault) in [
+            ("metallb=program, cert-manager=built-in", None),
+            ("metallb=yes", Some("means nothing")),
+            ("metal=program", Some("means nothing")),
+            ("metallb=program,metallb=built-in", Some("names metallb twice")),
+        ] {
+            let mut system = Namespace::default();
+            system.metadata.name = "kube-system".to_owned();
+            system
+                .metadata
+                .annotations
+                .insert(SERVED_BY.to_owned(), text.to_owned());
+            match (check_setting(&system), fault) {
+                (Ok(warnings), None) => assert_eq!(warnings, [""; 0]),
+                (Err(errors), Some(fault)) => assert!(errors[0].to_string().contains(fault), "{errors:?}"),
+                (outcome, _) => panic!("{text}: {outcome:?}"),
+            }
+        }
+    }
 }
