@@ -10,7 +10,7 @@ pub(super) fn decide(state: &State, program: Counterpart) -> Handover {
     let present = state.handover(program);
     let is_first = state.handover_record().is_none();
     let to = |one: Installation<'_>| Handover::To(one.workload.kind(), one.workload.key());
-    let mut installed = Installation::all(state, program);
+    let mut installed = Installation::all(state, program).filter(|one| one.serves_cluster(program));
     match present {
         // A program that is down keeps its work, also without its rights.
         Handover::To(kind, ref key) if Installation::named(state, kind, key).is_some() => present,

@@ -15,12 +15,17 @@ pub(super) struct Installation<'a> {
 }
 
 impl<'a> Installation<'a> {
+    /// Includes those with rights in their namespace alone, if an administrator has installed the program's definitions.
     pub(super) fn all(state: &'a State, program: Counterpart) -> impl Iterator<Item = Self> {
+        let is_defined = state.has_definitions_of(program);
         let workloads = KINDS.into_iter().flat_map(move |kind| state.objects(kind, None));
         workloads
             .filter(move |workload| !workload.meta().is_deleting() && bears_name(workload, program))
             .map(move |workload| Self { state, workload })
-            .filter(move |one| one.has_rights(program))
+            .filter(move |one| {
+                one.serves_cluster(program)
+                    || is_defined && one.has_rights(program, &one.workload.meta().namespace)
+            })
     }
 
     pub(super) fn named(state: &'a State, kind: Kind, key: &ObjectKey) -> Option<Self> {
@@ -28,6 +33,11 @@ impl<'a> Installation<'a> {
             state,
             workload: state.object(kind, key)?,
         })
+    }
+
+    /// A handover holds for all namespaces, so the owner of one must not be able to cause it.
+    pub(super) fn serves_cluster(self, program: Counterpart) -> bool {
+        self.has_rights(program, "")
     }
 
     /// A program acts before it is ready, and ingress-nginx cannot get ready while skep has its ports.
@@ -66,8 +76,7 @@ impl<'a> Installation<'a> {
         })
     }
 
-    /// Rights in one namespace count only with the program's definitions, which no user of a namespace can install.
-    fn has_rights(self, program: Counterpart) -> bool {
+    fn has_rights(self, program: Counterpart, scope: &str) -> bool {
         let namespace = &self.workload.meta().namespace;
         let name = self.spec().map(|spec| spec.service_account_name.as_str());
         let account = ObjectKey::new(
@@ -75,11 +84,6 @@ impl<'a> Installation<'a> {
             name.filter(|name| !name.is_empty()).unwrap_or("default"),
         );
         let user = User::of_service_account(&account);
-        let scope = if self.state.has_definitions_of(program) {
-            namespace
-        } else {
-            ""
-        };
         let (group, resource) = program.status();
         ["update", "patch"].into_iter().any(|verb| {
             let write = Attributes::resource(verb, group, resource).subresource("status");

@@ -81,7 +81,25 @@ pub(crate) fn unserved(state: &State) -> Vec<(Kind, ObjectKey, String)> {
     objects
         .filter(|object| !object.meta().is_deleting())
         .filter_map(|object| Some((object.kind(), object.key(), problem(state, object)?)))
+        .chain(confined_programs(state))
         .collect()
+}
+
+/// The programs that run beside their counterparts, because they have rights in one namespace alone.
+fn confined_programs(state: &State) -> impl Iterator<Item = (Kind, ObjectKey, String)> {
+    let programs = Counterpart::ALL.into_iter();
+    let undecided = programs.filter(|program| state.handover(*program) == Handover::NotYet);
+    undecided.flat_map(move |program| {
+        let confined = Installation::all(state, program).filter(move |one| !one.serves_cluster(program) && one.has_started());
+        confined.map(move |one| {
+            let problem = format!(
+                "it has rights in its namespace alone, so skep still serves {} there too: uninstall it, or add {}=program to the annotation {SERVED_BY} of namespace kube-system, which stops skep in all namespaces",
+                program.work(),
+                program.name()
+            );
+            (one.workload.kind(), one.workload.key(), problem)
+        })
+    })
 }
 
 fn problem(state: &State, object: &Object) -> Option<String> {

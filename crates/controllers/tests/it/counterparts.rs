@@ -110,6 +110,28 @@ fn a_name_and_the_rights_in_one_namespace_take_over_nothing() {
 }
 
 #[test]
+fn definitions_that_an_earlier_installation_has_left_let_no_namespace_take_over() {
+    let program = Counterpart::CertManager;
+    let mut sim = site();
+    sim.create(manifest(
+        "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: certificates.cert-manager.io},
+        spec: {group: cert-manager.io, scope: Namespaced, names: {kind: Certificate, plural: certificates},
+        versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}}",
+    ));
+    grant(&mut sim, program, "RoleBinding");
+    sim.create(deployment(program.name(), 1));
+    sim.advance(30);
+    assert_eq!(sim.state.handover(program), Handover::NotYet);
+    let found = unserved(&sim.state);
+    assert!(
+        matches!(&found[..], [(Kind::Deployment, _, problem)] if problem.contains("add cert-manager=program")),
+        "{found:?}"
+    );
+    mark(&mut sim, SERVED_BY, Some("cert-manager=program"));
+    assert_eq!((unserved(&sim.state), absent(&sim)), (vec![], vec![]));
+}
+
+#[test]
 fn a_setting_wins_over_what_runs() {
     let program = Counterpart::CertManager;
     let mut sim = site();
