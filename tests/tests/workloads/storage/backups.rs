@@ -420,8 +420,9 @@ fn a_server_that_is_killed_at_any_step_leaves_the_earlier_backups_whole() {
         fs::write(bin.join("left"), step.to_string()).unwrap();
         start_with_restic(&mut cluster, &script);
         let has_ended = eventually("the backup ends, or its server", SOON, || {
+            // `lastSuccess` is written before old backups are removed, `lastAttempt` after.
             let status = cluster.skep(&words(
-                "get backupschedule nightly -o jsonpath={.status.lastSuccess.request}",
+                "get backupschedule nightly -o jsonpath={.status.lastAttempt.request}",
             ));
             (status.stdout == "last")
                 .then_some(true)
