@@ -16,7 +16,7 @@ jobs:
     timeout-minutes: 90
     # The tests need Debian and root, and start Docker engines, whose data cannot lie on the container's overlay.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged --init --cgroupns=host --volume /var/lib/docker --volume /tmp
     steps:
       - uses: actions/checkout@v4
@@ -48,7 +48,7 @@ jobs:
         architecture: [amd64, arm64]
     # Ordering the functions of the program runs it on a Docker engine.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged --init --cgroupns=host --volume /var/lib/docker --volume /tmp
     steps:
       - uses: actions/checkout@v4

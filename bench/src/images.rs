@@ -109,7 +109,7 @@ fn versions() -> [Vec<u8>; 2] {
         .concat();
     let mut layers = [(); 2].map(|()| tar::Builder::new(Vec::new()));
     let mut gzip = GzEncoder::new(Vec::new(), Compression::default());
-    for (number, file) in content.chunks_exact(FILE_BYTES).enumerate() {
+    for (number, file) in content.as_chunks::<FILE_BYTES>().0.iter().enumerate() {
         let changed = (number % 20 == 0).then(|| Vec::from_iter(file[1000..].iter().map(|byte| !byte)));
         for (layer, file) in layers.iter_mut().zip([file, changed.as_deref().unwrap_or(file)]) {
             let mut header = tar::Header::new_gnu();

@@ -39,7 +39,7 @@ pub use lan::{Lan, Machine};
 pub use lan_cluster::LanCluster;
 pub use load::{Load, Record};
 pub use process::{Background, Outcome, assert_contains, assert_fails, assert_refused, log_file, words};
-pub use program::{preloadable, skep_binary};
+pub use program::{built_program, preloadable, skep_binary};
 pub use rng::SeededRng;
 pub use site::Site;
 pub use wait::{as_soon_as, eventually};

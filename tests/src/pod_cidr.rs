@@ -45,9 +45,7 @@ pub(crate) fn reserve() -> String {
 fn second_octets_in_use() -> HashSet<u8> {
     let docker = |args: &[&str]| {
         let output = Command::new("docker").args(args).stdin(Stdio::null()).output();
-        output
-            .map(|output| String::from_utf8_lossy(&output.stdout).into_owned())
-            .unwrap_or_default()
+        output.map_or_default(|output| String::from_utf8_lossy(&output.stdout).into_owned())
     };
     let ids = docker(&["network", "ls", "-q"]);
     let format = "{{range .IPAM.Config}}{{println .Subnet}}{{end}}";

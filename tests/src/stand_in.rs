@@ -1,5 +1,4 @@
 //! Stand-ins for the public images of the examples: the same servers from Debian's packages, with the same paths and variables.
-#![expect(clippy::unwrap_used, reason = "tests say what they expect by unwrapping it")]
 
 use std::{
     collections::BTreeSet,

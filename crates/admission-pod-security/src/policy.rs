@@ -52,14 +52,11 @@ impl Policy {
         if configuration.is_some_and(|spec| spec.exemptions.namespaces.contains(&meta.name)) {
             return Self::exempt("namespace");
         }
-        configuration
-            .map(Self::from)
-            .unwrap_or_default()
-            .with_labels(&meta.labels)
+        configuration.map_or_default(Self::from).with_labels(&meta.labels)
     }
 
     fn of_cluster(state: &State) -> Self {
-        configuration(state).map(Self::from).unwrap_or_default()
+        configuration(state).map_or_default(Self::from)
     }
 
     fn exempt(reason: &'static str) -> Self {

@@ -47,7 +47,7 @@ pub fn desired_service(
         meta.labels.insert(GATEWAY_NAME.to_owned(), owner.name.clone());
     }
     let requested = spec.addresses.iter().find(|address| !address.value.is_empty());
-    service.spec.load_balancer_ip = requested.map(|address| address.value.clone()).unwrap_or_default();
+    service.spec.load_balancer_ip = requested.map_or_default(|address| address.value.clone());
     if present.is_none() && state.ip_families().len() > 1 {
         service.spec.ip_family_policy = Some(IpFamilyPolicy::PreferDualStack);
         let first = service.spec.load_balancer_ip.parse().map(IpFamily::of);

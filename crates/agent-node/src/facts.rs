@@ -173,9 +173,7 @@ fn system_info(config: &AgentConfig, mac: Option<String>) -> NodeSystemInfo {
 }
 
 fn line(path: impl AsRef<Path>) -> String {
-    fs::read_to_string(path)
-        .map(|text| text.trim().to_owned())
-        .unwrap_or_default()
+    fs::read_to_string(path).map_or_default(|text| text.trim().to_owned())
 }
 
 fn os_image(release: &str) -> String {

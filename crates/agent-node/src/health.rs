@@ -81,7 +81,7 @@ impl NodeHealth {
 
     /// Sets the cluster's settings that the node has followed, and the reason why it has no IPv6; true if they have changed.
     pub fn set_ipv6(&self, prefix: Option<Ipv6Prefix>, ipv6_only: bool, obstacle: &str) -> bool {
-        let ipv6 = prefix.map(|prefix| prefix.to_string()).unwrap_or_default();
+        let ipv6 = prefix.map_or_default(|prefix| prefix.to_string());
         self.change_tunnels(|known| Tunnels {
             ipv6,
             ipv6_only,

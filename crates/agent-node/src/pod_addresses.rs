@@ -123,7 +123,7 @@ impl PodAddresses {
                 Some(gateway.into())
             }
         });
-        address.map(|address| address.to_string()).unwrap_or_default()
+        address.map_or_default(|address| address.to_string())
     }
 
     /// Sets the bridge's state; true if it has changed.

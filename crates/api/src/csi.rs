@@ -111,7 +111,7 @@ impl Default for DriverSpec {
 impl DriverSpec {
     /// A driver without a CSIDriver has the defaults.
     pub fn of(driver: Option<&Object>) -> Self {
-        driver.map(|driver| part(driver, "spec")).unwrap_or_default()
+        driver.map_or_default(|driver| part(driver, "spec"))
     }
 }
 

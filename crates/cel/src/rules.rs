@@ -39,7 +39,7 @@ pub fn violations(schema: &Value, document: &Value, old: Option<&Value>) -> Vec<
 
 /// The rules of one node of a schema.
 pub(crate) fn of(schema: &Value) -> &[Value] {
-    schema[KEYWORD].as_array().map(Vec::as_slice).unwrap_or_default()
+    schema[KEYWORD].as_array().map_or_default(Vec::as_slice)
 }
 
 fn for_each_expression<'a>(schema: &'a Value, visit: &mut dyn FnMut(&'a str)) {

@@ -13,7 +13,7 @@ pub(crate) struct Overload {
 /// Empty for an unknown function.
 pub(crate) fn overloads(name: &str) -> &'static [Overload] {
     static TABLE: LazyLock<BTreeMap<&str, Vec<Overload>>> = LazyLock::new(table);
-    TABLE.get(name).map(Vec::as_slice).unwrap_or_default()
+    TABLE.get(name).map_or_default(Vec::as_slice)
 }
 
 fn table() -> BTreeMap<&'static str, Vec<Overload>> {

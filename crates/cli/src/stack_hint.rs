@@ -45,7 +45,7 @@ impl StackHint {
         let verb = loop {
             match verb_index(root, stack, &arguments) {
                 Some(index) if PROGRAMS.contains(&arguments[index].as_str()) => arguments.remove(index),
-                index => break index.map(|index| arguments[index].clone()).unwrap_or_default(),
+                index => break index.map_or_default(|index| arguments[index].clone()),
             };
         };
         arguments.insert(0, "stack".to_owned());

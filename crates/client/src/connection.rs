@@ -26,7 +26,7 @@ impl Authorization {
             (
                 "impersonate-user",
                 "--as",
-                as_user.map(std::slice::from_ref).unwrap_or_default(),
+                as_user.map_or_default(std::slice::from_ref),
             ),
             ("impersonate-group", "--as-group", as_group),
         ];

@@ -258,8 +258,7 @@ impl Context {
             .unwrap_or_else(|| config.current_context.clone());
         let cluster_name = config
             .context(&name)
-            .map(|context| context.cluster.clone())
-            .unwrap_or_default();
+            .map_or_default(|context| context.cluster.clone());
         let given = self.options.server.is_some();
         let Some(cluster) = config
             .cluster_mut(&cluster_name)

@@ -134,7 +134,7 @@ pub async fn follow<T>(
             let gone = event.r#type() == Type::Deleted;
             let Some(object) = event.object else { continue };
             let document = value_from_struct(object);
-            if let Some(answer) = check(Some(&document).filter(|_| !gone)).await? {
+            if let Some(answer) = check((!gone).then_some(&document)).await? {
                 return Ok(answer);
             }
         }
@@ -185,7 +185,7 @@ impl Deletion {
                 Err(error) if errors::is_not_found(&error) => return Ok(()),
                 event => event?,
             };
-            let changed = event.object.clone().map(value_from_struct).unwrap_or_default();
+            let changed = event.object.clone().map_or_default(value_from_struct);
             // After a gap in the watch, a new object with the same name shows that the old one is gone.
             if event.r#type() == Type::Deleted || Header::of(&changed).uid() != self.uid {
                 return Ok(());

@@ -65,7 +65,7 @@ impl Target {
     /// # Errors
     /// If an address is invalid, or the credentials for TLS are missing or unreadable.
     pub fn new(servers: &[String], cluster: &ClusterEntry, user: &UserEntry) -> anyhow::Result<Self> {
-        let first = servers.first().map(String::as_str).unwrap_or_default();
+        let first = servers.first().map_or_default(String::as_str);
         let servers = if let Some(path) = first.strip_prefix("unix://") {
             Servers::Unix(path.into())
         } else if first.starts_with("http://") {

@@ -43,7 +43,7 @@ impl Controller for HostDeviceController {
                 .collect();
         }
         if let Some((before, after)) = versions::<Pod>(event) {
-            let resources = after.or(before).map(Pod::requests).unwrap_or_default();
+            let resources = after.or(before).map_or_default(Pod::requests);
             let names = resources
                 .keys()
                 .filter_map(|name| name.strip_prefix(HostDevice::RESOURCE_PREFIX));

@@ -110,7 +110,7 @@ fn remove_pods_of(ctx: &Context<'_>, node: &ObjectKey, result: &mut Reconciled) 
     }
     for pod in pods {
         // Continues with those beyond the limit.
-        result.again_in = Some(Duration::ZERO).filter(|_| result.changes.len() + 1 == PODS_PER_PASS_MAX);
+        result.again_in = (result.changes.len() + 1 == PODS_PER_PASS_MAX).then_some(Duration::ZERO);
         let message = format!("Node {} is gone: the pod is removed", node.name);
         result
             .events

@@ -67,7 +67,7 @@ impl<'a> Draft<'a> {
             source: json!({}),
             notes,
         };
-        for (from, to) in Foreign::of(object).map(Foreign::moves).unwrap_or_default() {
+        for (from, to) in Foreign::of(object).map_or_default(Foreign::moves) {
             draft.carry(from, to);
         }
         draft

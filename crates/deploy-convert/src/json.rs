@@ -24,8 +24,7 @@ pub(crate) fn items_mut<'a>(value: &'a mut Value, field: &str) -> &'a mut [Value
     value
         .get_mut(field)
         .and_then(Value::as_array_mut)
-        .map(Vec::as_mut_slice)
-        .unwrap_or_default()
+        .map_or_default(Vec::as_mut_slice)
 }
 
 pub(crate) fn name(object: &Value) -> &str {

@@ -65,7 +65,7 @@ fn merged_list(current: Value, patch: &[Value], kind: Option<Kind>, path: &[&str
             ));
         }
         let position = rest.iter().position(|item| is_same(item, change, key));
-        let before = position.map(|index| rest.remove(index)).unwrap_or_default();
+        let before = position.map_or_default(|index| rest.remove(index));
         if deletes(change) {
             continue;
         }

@@ -68,7 +68,7 @@ impl Index<'_> {
     fn document(&self, from: &Resource) -> Step<Value> {
         let mut document = from.document.clone();
         let mut result = Ok(());
-        for (path, reference) in from.built_in().map(references).unwrap_or_default() {
+        for (path, reference) in from.built_in().map_or_default(references) {
             visit(&mut document, &path, &mut |field| {
                 if let Err(problem) = self.follow(from, field, reference) {
                     result = Err(format!("{from}: {path}: {problem}"));

@@ -59,7 +59,7 @@ impl GitBase {
         let (repository, path) = rest.split_at(repository_end(rest));
         Some(Self {
             url: format!("{host}{repository}"),
-            reference: reference.map(|(_, value)| value.into_owned()).unwrap_or_default(),
+            reference: reference.map_or_default(|(_, value)| value.into_owned()),
             path: path.trim_start_matches('/').to_owned(),
         })
     }

@@ -66,7 +66,7 @@ fn item<'a>(list: &'a mut Value, index: &str) -> anyhow::Result<&'a mut Value> {
     let index = index
         .filter(|index| *index <= INDEX_MAX)
         .with_context(|| format!("an index must be from [0] to [{INDEX_MAX}]"))?;
-    let mut items = list.as_array_mut().map(std::mem::take).unwrap_or_default();
+    let mut items = list.as_array_mut().map_or_default(std::mem::take);
     items.resize(items.len().max(index + 1), Value::Null);
     *list = items.into();
     Ok(&mut list[index])

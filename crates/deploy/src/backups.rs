@@ -129,7 +129,7 @@ async fn own_server(ctx: &Context) -> anyhow::Result<String> {
         .await?;
     let members = listed.into_inner().members;
     let own = members.iter().find(|member| member.id == id && members.len() > 1);
-    Ok(own.map(|member| member.name.clone()).unwrap_or_default())
+    Ok(own.map_or_default(|member| member.name.clone()))
 }
 
 /// A schedule's repository, and its backups there, oldest first. Runs `restic` on this machine.

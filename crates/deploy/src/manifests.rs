@@ -252,8 +252,7 @@ mod tests {
         let error = |file: &str| {
             sources(file, false)
                 .err()
-                .map(|error| error.to_string())
-                .unwrap_or_default()
+                .map_or_default(|error| error.to_string())
         };
         assert_eq!(
             error("/nothing/here.yaml"),

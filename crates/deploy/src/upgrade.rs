@@ -55,9 +55,7 @@ pub async fn check_formats(ctx: &Context, of_bundle: u32, manual_install: &str) 
     let members = MembersClient::new(ctx.connection().await?)
         .list(ListMembersRequest {})
         .await;
-    let members = members
-        .map(|listed| listed.into_inner().members)
-        .unwrap_or_default();
+    let members = members.map_or_default(|listed| listed.into_inner().members);
     let old = members.iter().filter(|member| member.newest_format < needed);
     let old: Vec<_> = old.map(|member| format!("server {}", member.name)).collect();
     ensure!(

@@ -27,6 +27,10 @@ const IN_CERTIFICATES_ONLY: Algorithms = &[
 /// ring's provider, which also verifies P-521, and ECDSA with SHA-512.
 pub fn crypto_provider() -> Arc<CryptoProvider> {
     static PROVIDER: LazyLock<Arc<CryptoProvider>> = LazyLock::new(|| {
+        #[expect(
+            deprecated,
+            reason = "the provider with post-quantum key exchange needs a second C library"
+        )]
         let mut provider = ring::default_provider();
         let algorithms = &mut provider.signature_verification_algorithms;
         let mut mapping = algorithms.mapping.to_vec();

@@ -123,7 +123,7 @@ fn for_origin<B>(mut request: Request<B>) -> Request<B> {
     {
         request.headers_mut().entry(HOST).or_insert(host);
     }
-    *request.uri_mut() = url.path_and_query().cloned().map(Uri::from).unwrap_or_default();
+    *request.uri_mut() = url.path_and_query().cloned().map_or_default(Uri::from);
     let user_agent = request.headers_mut().entry(USER_AGENT);
     user_agent.or_insert(HeaderValue::from_static("skep"));
     request

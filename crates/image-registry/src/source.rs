@@ -125,7 +125,7 @@ pub(crate) async fn tagged_referrers(
     subject: Digest,
 ) -> Result<Vec<Descriptor>> {
     let index = Error::optional(source.manifest(&attachment(image, subject, "")).await)?;
-    Ok(index.map(|index| index.manifests).unwrap_or_default())
+    Ok(index.map_or_default(|index| index.manifests))
 }
 
 pub(crate) fn no_platform(image: &Reference, index: &Manifest, wanted: &[Platform]) -> Error {

@@ -80,7 +80,7 @@ impl Link {
     ) -> ByteStream {
         let link = self.clone();
         let throttle = throttle.clone();
-        let patch = patch.as_ref().map(Digest::to_string).unwrap_or_default();
+        let patch = patch.as_ref().map_or_default(Digest::to_string);
         let pieces = std::iter::from_fn(move || {
             let length = range.end.saturating_sub(range.start).min(throttle.piece_bytes());
             let read = ReadBlob {

@@ -29,7 +29,7 @@ impl Process {
         match Namespace::of_process(self.pid) {
             Err(Error::Gone(_)) => Ok(None),
             Err(_) if !self.is_running() => Ok(None),
-            opened => Ok(Some(opened?).filter(|_| self.is_running())),
+            opened => Ok(self.is_running().then_some(opened?)),
         }
     }
 }

@@ -55,7 +55,7 @@ pub fn affected(state: &State, event: &StateEvent) -> Vec<Name> {
         Kind::EndpointSlice => {
             let slice = event.after.as_deref().or(event.before.as_deref());
             let service = slice.and_then(|slice| slice.meta().labels.get(EndpointSlice::SERVICE_NAME));
-            service.map(|name| with_service(name)).unwrap_or_default()
+            service.map_or_default(|name| with_service(name))
         }
         Kind::Namespace if differs(event, |namespace| Some(&namespace.meta().labels)) => {
             let own = names(state, GatewayKind::ROUTES, Some(&key.name), |_| true);

@@ -172,9 +172,7 @@ impl ListenerSpec {
             "All" => true,
             "Selector" => {
                 let object = state.get::<Namespace>(&ObjectKey::cluster(namespace));
-                let mut labels = object
-                    .map(|object| object.metadata.labels.clone())
-                    .unwrap_or_default();
+                let mut labels = object.map_or_default(|object| object.metadata.labels.clone());
                 labels.insert("kubernetes.io/metadata.name".to_owned(), namespace.to_owned());
                 allowed
                     .selector

@@ -125,7 +125,7 @@ impl Question<'_> {
             format!(
                 "it has no listener on port {}/{transport}{}",
                 self.port,
-                self.host.map(|host| format!(" for {host}")).unwrap_or_default()
+                self.host.map_or_default(|host| format!(" for {host}"))
             )
         })?;
         let checked = gateway.listeners(state);

@@ -1,5 +1,7 @@
 //! Symbols that the compiler expects from libc and std: memory functions and the personality routine.
 
+use core::ffi::c_void;
+
 /// Referred to by the tables of the precompiled `core`; never called, as a panic ends the process.
 #[unsafe(no_mangle)]
 extern "C" fn rust_eh_personality() {}
@@ -8,10 +10,10 @@ extern "C" fn rust_eh_personality() {}
 ///
 /// As in C.
 #[unsafe(no_mangle)]
-unsafe extern "C" fn memcpy(to: *mut u8, from: *const u8, length: usize) -> *mut u8 {
+unsafe extern "C" fn memcpy(to: *mut c_void, from: *const c_void, length: usize) -> *mut c_void {
     for at in 0..length {
         // SAFETY: the caller vouches for both ranges.
-        unsafe { *to.add(at) = *from.add(at) };
+        unsafe { *to.cast::<u8>().add(at) = *from.cast::<u8>().add(at) };
     }
     to
 }
@@ -20,10 +22,10 @@ unsafe extern "C" fn memcpy(to: *mut u8, from: *const u8, length: usize) -> *mut
 ///
 /// As in C.
 #[unsafe(no_mangle)]
-unsafe extern "C" fn memset(to: *mut u8, byte: i32, length: usize) -> *mut u8 {
+unsafe extern "C" fn memset(to: *mut c_void, byte: i32, length: usize) -> *mut c_void {
     for at in 0..length {
         // SAFETY: the caller vouches for the range.
-        unsafe { *to.add(at) = byte as u8 };
+        unsafe { *to.cast::<u8>().add(at) = byte as u8 };
     }
     to
 }
@@ -32,10 +34,10 @@ unsafe extern "C" fn memset(to: *mut u8, byte: i32, length: usize) -> *mut u8 {
 ///
 /// As in C.
 #[unsafe(no_mangle)]
-unsafe extern "C" fn memcmp(left: *const u8, right: *const u8, length: usize) -> i32 {
+unsafe extern "C" fn memcmp(left: *const c_void, right: *const c_void, length: usize) -> i32 {
     for at in 0..length {
         // SAFETY: the caller vouches for both ranges.
-        let (left, right) = unsafe { (*left.add(at), *right.add(at)) };
+        let (left, right) = unsafe { (*left.cast::<u8>().add(at), *right.cast::<u8>().add(at)) };
         if left != right {
             return i32::from(left) - i32::from(right);
         }
@@ -47,7 +49,7 @@ unsafe extern "C" fn memcmp(left: *const u8, right: *const u8, length: usize) ->
 ///
 /// As in C.
 #[unsafe(no_mangle)]
-unsafe extern "C" fn bcmp(left: *const u8, right: *const u8, length: usize) -> i32 {
+unsafe extern "C" fn bcmp(left: *const c_void, right: *const c_void, length: usize) -> i32 {
     // SAFETY: the caller vouches for both ranges.
     unsafe { memcmp(left, right, length) }
 }

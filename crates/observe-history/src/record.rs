@@ -78,12 +78,12 @@ impl ChangeEntry {
         let author = event.author.as_deref();
         Self {
             change_kind,
-            user: author.map(|author| author.user.clone()).unwrap_or_default(),
-            manager: author.map(|author| author.manager.clone()).unwrap_or_default(),
+            user: author.map_or_default(|author| author.user.clone()),
+            manager: author.map_or_default(|author| author.manager.clone()),
             group: event.kind.group().to_owned(),
             resource: event.kind.plural().to_owned(),
             namespace: event.key.namespace.clone(),
-            owners: owned.map(|owned| owners(owned, state)).unwrap_or_default(),
+            owners: owned.map_or_default(|owned| owners(owned, state)),
             subject,
         }
     }

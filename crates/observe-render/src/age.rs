@@ -10,8 +10,7 @@ pub(crate) fn age(now: Time, then: Option<Time>) -> String {
 /// `Mon, 02 Jan 2006 15:04:05 +0000`, as in RFC 1123; empty if it is not set.
 pub(crate) fn date(time: Option<Time>) -> String {
     time.and_then(|time| jiff::Timestamp::from_millisecond(time.as_millis()).ok())
-        .map(|timestamp| timestamp.strftime("%a, %d %b %Y %H:%M:%S +0000").to_string())
-        .unwrap_or_default()
+        .map_or_default(|timestamp| timestamp.strftime("%a, %d %b %Y %H:%M:%S +0000").to_string())
 }
 
 #[cfg(test)]

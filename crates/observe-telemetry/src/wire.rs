@@ -136,7 +136,7 @@ fn decompress_start(compressed: &[u8]) -> Vec<u8> {
     let read = GzDecoder::new(compressed)
         .take(ANSWER_BYTES_MAX)
         .read_to_end(&mut start);
-    read.map(|_| start).unwrap_or_default()
+    read.map_or_default(|_| start)
 }
 
 fn partial(response: &[u8]) -> SendOutcome {

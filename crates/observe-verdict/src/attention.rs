@@ -92,7 +92,7 @@ impl fmt::Display for Attention {
         }
         for finding in &self.silenced {
             let left = finding.silenced_until.zip(self.time);
-            let left = left.map(|(until, now)| until.since(now)).unwrap_or_default();
+            let left = left.map_or_default(|(until, now)| until.since(now));
             writeln!(f, "  silenced for {}: {}", human(left), finding.problem)?;
         }
         Ok(())

@@ -53,7 +53,7 @@ impl Silence {
     pub(crate) fn stored(state: &State) -> Vec<Self> {
         let map = state.get::<ConfigMap>(&Self::config_map());
         let text = map.and_then(|map| map.data.get(Self::KEY));
-        text.map(|text| Self::parse_list(text)).unwrap_or_default()
+        text.map_or_default(|text| Self::parse_list(text))
     }
 
     /// Marks the findings that these silences cover.

@@ -68,7 +68,7 @@ impl Wire {
         // Broadcasts reach no socket that is bound to an address.
         let any = skep_api::IpFamily::of(listening.ip()).unspecified();
         let socket = UdpSocket::bind((any, listening.port())).await?;
-        Ok(answer(cluster_id, socket).await)
+        answer(cluster_id, socket).await
     }
 }
 

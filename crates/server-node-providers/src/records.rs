@@ -76,7 +76,7 @@ impl<'a> MachineRecords<'a> {
                     }
                     _ => machine.phase = MachinePhase::Starting,
                 }
-                machine.message = answer.as_ref().err().map(ToString::to_string).unwrap_or_default();
+                machine.message = answer.as_ref().err().map_or_default(ToString::to_string);
             }
             if let (Err(ProviderError::Failed(why)), Some(machine)) = (answer, machines.first()) {
                 status.back_off(&machine.zone, why.clone(), now);

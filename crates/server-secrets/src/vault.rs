@@ -85,9 +85,7 @@ impl Vault {
         path: &str,
         version: Option<i64>,
     ) -> Result<Vec<u8>, String> {
-        let query = version
-            .map(|version| format!("?version={version}"))
-            .unwrap_or_default();
+        let query = version.map_or_default(|version| format!("?version={version}"));
         let path = format!("{}/data/{path}{query}", or(mount, "secret"));
         self.get(http, &path).await?.fields("/data/data")
     }

@@ -118,7 +118,7 @@ pub fn sealing_keys(file: &Path) -> Result<String, ServerError> {
 pub fn service_range(file: &Path) -> Result<Option<String>, ServerError> {
     let (_, state) = skep_store::load(file, None)?;
     let ranges = state.object(Kind::ServiceCIDR, &ObjectKey::cluster(Service::api_key().name));
-    let ranges = ranges.map(|object| object.to_value()).unwrap_or_default();
+    let ranges = ranges.map_or_default(|object| object.to_value());
     Ok(ranges["spec"]["cidrs"][0]
         .as_str()
         .filter(|range| !range.contains(':'))

@@ -197,16 +197,13 @@ fn setback(state: &State, kind: Kind, key: &ObjectKey) -> Setback {
     {
         let scheduled = Condition::find(&pod.status.conditions, "PodScheduled");
         return Setback::Unplaced {
-            reason: scheduled
-                .map(|condition| condition.message.clone())
-                .unwrap_or_default(),
+            reason: scheduled.map_or_default(|condition| condition.message.clone()),
             lack: lack(state, pod),
         };
     }
     let uid = state
         .object(kind, key)
-        .map(|object| object.meta().uid.as_str())
-        .unwrap_or_default();
+        .map_or_default(|object| object.meta().uid.as_str());
     let is_own = |other: &str| other == uid || state.owned_by(uid).any(|child| child.meta().uid == other);
     let events = state.list::<Event>(Some(&key.namespace));
     let refusals = events.filter(|event| {

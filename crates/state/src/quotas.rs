@@ -38,9 +38,7 @@ impl State {
                 ));
             }
         }
-        let old = before
-            .map(|before| self.charge(quota, before))
-            .unwrap_or_default();
+        let old = before.map_or_default(|before| self.charge(quota, before));
         let used = self.quota_used(&quota.key());
         let mut exceeded = [const { Vec::new() }; 3];
         for (resource, wanted) in self.charge(quota, object) {
@@ -135,11 +133,7 @@ impl State {
     }
 
     fn recount(&mut self, quota: &ResourceQuota, before: Option<&Object>, after: Option<&Object>) {
-        let usage = |object: Option<&Object>| {
-            object
-                .map(|object| self.charge(quota, object))
-                .unwrap_or_default()
-        };
+        let usage = |object: Option<&Object>| object.map_or_default(|object| self.charge(quota, object));
         let old = usage(before);
         let new = usage(after);
         if old == new {

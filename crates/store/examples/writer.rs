@@ -35,7 +35,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         let store = store.clone();
         let prefix = prefix.clone();
         tokio::spawn(async move {
-            for number in 0.. {
+            for number in 0..u64::MAX {
                 let name = format!("{prefix}-{writer}-{number}");
                 let object = config_map(&name).data("text", &"x".repeat(2000)).object();
                 if store

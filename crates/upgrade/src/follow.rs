@@ -42,7 +42,7 @@ pub async fn follow(
         delay = tokio::select! {
             Ok(()) = orders.changed() => RETRY_FIRST,
             () = sleep(delay), if outcome.is_err() => RETRY_MAX.min(2 * delay),
-            else => return std::future::pending().await,
+            else => std::future::pending().await,
         };
     }
 }

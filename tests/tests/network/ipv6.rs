@@ -1,7 +1,5 @@
 //! A cluster of two machines becomes dual-stack under traffic, and goes back.
 
-#![expect(clippy::unwrap_used, reason = "a test that fails says where")]
-
 use std::{
     fs::File,
     io::ErrorKind,

@@ -1,7 +1,5 @@
 //! Three machines without IPv4 become a cluster, whose pods and Services then do without it too.
 
-#![expect(clippy::unwrap_used, reason = "a test that fails says where")]
-
 use std::net::{IpAddr, SocketAddr};
 
 use serde_json::json;

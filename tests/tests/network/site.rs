@@ -1,7 +1,5 @@
 //! Two machines: `client` and `plain/outsider` run on the first, `web` on the second.
 
-#![expect(clippy::unwrap_used, reason = "a test that fails says where")]
-
 use std::{net::SocketAddr, time::Duration};
 
 use skep_net_kernel::Namespace;

@@ -1,7 +1,5 @@
 //! Both ends of connections, opened by the test in the network namespaces of its pods, and a recorder of packets.
 
-#![expect(clippy::unwrap_used, reason = "a test that fails says where")]
-
 use std::{
     fs::File,
     io::{self, Read, Write},

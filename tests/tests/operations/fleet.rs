@@ -1,5 +1,4 @@
 //! `skep fleet` on clusters of one server each.
-#![expect(clippy::unwrap_used, reason = "in a test, what must work is unwrapped")]
 
 use std::{fs, process::Command};
 

@@ -22,8 +22,7 @@ fn resolve(state: &State, spec: &mut PodSpec) -> Result<(), FieldError> {
     let overhead = class
         .overhead
         .as_ref()
-        .map(|overhead| overhead.pod_fixed.clone())
-        .unwrap_or_default();
+        .map_or_default(|overhead| overhead.pod_fixed.clone());
     if !spec.overhead.is_empty() && spec.overhead != overhead {
         let message =
             format!("pod rejected: differs from the overhead of RuntimeClass \"{name}\": leave it out");

@@ -8,9 +8,7 @@ use super::{Hosts, Privilege, certificates, service};
 use crate::{certificates::Applicant, gateway::future_service};
 
 pub(super) fn privileges(state: &State, hosts: &Hosts<'_>, object: &Object) -> Vec<Privilege> {
-    let wanted = Applicant::of(object)
-        .map(|applicant| applicant.wanted(&mut Vec::new()))
-        .unwrap_or_default();
+    let wanted = Applicant::of(object).map_or_default(|applicant| applicant.wanted(&mut Vec::new()));
     let of_certificates = wanted
         .values()
         .flat_map(|certificate| certificates::of_certificate(state, hosts, certificate));

@@ -139,9 +139,7 @@ pub fn check(
     };
     let hosts = Hosts::new(state);
     let namespace = &new.meta().namespace;
-    let held = live
-        .map(|live| ungranted(state, &hosts, live))
-        .unwrap_or_default();
+    let held = live.map_or_default(|live| ungranted(state, &hosts, live));
     let held: BTreeMap<_, _> = held
         .iter()
         .map(|one| ((one.setting, &one.value, &one.why), &one.uses))

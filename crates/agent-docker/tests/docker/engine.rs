@@ -259,7 +259,5 @@ pub(crate) fn bytes(output: Output) -> Bytes {
 
 pub(crate) fn docker(arguments: &[&str]) -> String {
     let output = Command::new("docker").args(arguments).output();
-    output
-        .map(|output| String::from_utf8_lossy(&output.stdout).into_owned())
-        .unwrap_or_default()
+    output.map_or_default(|output| String::from_utf8_lossy(&output.stdout).into_owned())
 }

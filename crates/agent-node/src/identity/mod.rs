@@ -98,7 +98,7 @@ impl NodeIdentity {
         let mut record = found.clone().unwrap_or_else(|| Record {
             version: VERSION,
             node_name: owner.map_or(node_name, |owner| &owner.node_name).to_owned(),
-            cluster_id: owner.map(|owner| owner.cluster_id.clone()).unwrap_or_default(),
+            cluster_id: owner.map_or_default(|owner| owner.cluster_id.clone()),
             ..Record::default()
         });
         if record.node_name != node_name {

@@ -25,9 +25,7 @@ const RESOLVED_STUB: &str = "127.0.0.53";
 impl Dns {
     /// As the machine has it, by the texts of its files; `read` gives none for a file that is not there.
     pub(crate) fn of_machine(read: impl Fn(&str) -> Option<String>) -> Self {
-        let dns = read("/etc/resolv.conf")
-            .map(|text| Self::parse(&text))
-            .unwrap_or_default();
+        let dns = read("/etc/resolv.conf").map_or_default(|text| Self::parse(&text));
         if dns.nameservers != [RESOLVED_STUB] {
             return dns;
         }

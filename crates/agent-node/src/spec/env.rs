@@ -260,7 +260,7 @@ fn missing(selector: &KeySelector, error: EnvError) -> Result<Option<String>, En
 }
 
 fn secret_text(secret: &Arc<Secret>, key: &str) -> Result<String, EnvError> {
-    let encoded = secret.data.get(key).map(String::as_str).unwrap_or_default();
+    let encoded = secret.data.get(key).map_or_default(String::as_str);
     let bytes = STANDARD.decode(encoded).ok();
     let text = bytes
         .and_then(|bytes| String::from_utf8(bytes).ok())

@@ -88,9 +88,7 @@ pub(super) fn labels(
     );
     put(
         label::CONTAINER_NAME,
-        container
-            .map(|container| container.name.clone())
-            .unwrap_or_default(),
+        container.map_or_default(|container| container.name.clone()),
     );
     put(label::CONTAINER_KIND, inputs.kind.to_string());
     for (name, text) in [
@@ -102,9 +100,6 @@ pub(super) fn labels(
         }
     }
     put(label::ATTEMPT, inputs.attempt.to_string());
-    put(
-        label::SPEC_HASH,
-        container.map(container_hash).unwrap_or_default(),
-    );
+    put(label::SPEC_HASH, container.map_or_default(container_hash));
     labels
 }

@@ -48,10 +48,7 @@ pub struct Facts {
 impl Facts {
     /// The pod's addresses as documents write them; the node's for a pod on the node's network, none where unknown.
     pub(crate) fn pod_ips(&self, host_network: bool) -> Vec<String> {
-        let own = self
-            .pod_address
-            .map(|address| address.to_string())
-            .unwrap_or_default();
+        let own = self.pod_address.map_or_default(|address| address.to_string());
         self.ipv6
             .pod_ips(if host_network { &self.host_ip } else { &own }, host_network)
     }

@@ -249,7 +249,7 @@ impl<'a> Calls<'a> {
 
 fn staging_path(publication: &Publication) -> String {
     let path = publication.staging.as_ref();
-    path.map(|path| path.display().to_string()).unwrap_or_default()
+    path.map_or_default(|path| path.display().to_string())
 }
 
 /// True if the driver's resizer has left the file system to the nodes, and none has grown it.

@@ -51,7 +51,7 @@ pub(super) async fn watch(storage: &Arc<Storage>, device_plugins: &ServeDevicePl
     let mut tasks = BTreeMap::<SocketId, JoinSet<()>>::new();
     loop {
         let directory = directory.clone();
-        let found = blocking(move || directory.as_deref().map(sockets).unwrap_or_default()).await;
+        let found = blocking(move || directory.as_deref().map_or_default(sockets)).await;
         for (_, mut gone) in Vec::from_iter(tasks.extract_if(.., |socket, _| !found.contains(socket))) {
             gone.shutdown().await;
         }

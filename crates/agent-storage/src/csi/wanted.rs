@@ -91,9 +91,8 @@ impl Wanted {
             fs_type: self.source.fs_type.clone(),
             flags: self
                 .volume()
-                .map(|volume| volume.spec.mount_options.clone())
-                .unwrap_or_default(),
-            group: group.map(|group| group.to_string()).unwrap_or_default(),
+                .map_or_default(|volume| volume.spec.mount_options.clone()),
+            group: group.map_or_default(|group| group.to_string()),
         };
         Capability {
             block: self.is_block().then_some(()),

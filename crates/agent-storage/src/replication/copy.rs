@@ -152,7 +152,7 @@ impl LocalCopy {
             return Next::After(RETRY_MIN);
         }
         let is_reported = self.report(record, observation, step.request);
-        let link = observed.device.map(|device| device.link).unwrap_or_default();
+        let link = observed.device.map_or_default(|device| device.link);
         self.count_attempts(link, target.connection.as_ref());
         if let Some(action) = step.action {
             return Next::After(self.act(action, &target, &local).await);
@@ -254,7 +254,7 @@ impl LocalCopy {
 
     /// Keeps the error for the next report; true without one.
     fn settle(&mut self, result: Result<()>) -> bool {
-        let error = result.err().map(|error| error.to_string()).unwrap_or_default();
+        let error = result.err().map_or_default(|error| error.to_string());
         if !error.is_empty() && error != self.error {
             tracing::warn!(
                 volume = self.volume.metadata.name,
@@ -290,11 +290,9 @@ impl LocalCopy {
             _ => String::new(),
         };
         CopyObservation {
-            address: address
-                .map(|(slot, ip)| SocketAddr::new(ip, slot.0).to_string())
-                .unwrap_or_default(),
+            address: address.map_or_default(|(slot, ip)| SocketAddr::new(ip, slot.0).to_string()),
             secret: local.secret.clone(),
-            disk: local.status.map(|status| status.device.disk).unwrap_or_default(),
+            disk: local.status.map_or_default(|status| status.device.disk),
             bytes: i64::try_from(self.bytes).unwrap_or(i64::MAX),
             synced_percent: local.status.and_then(|status| status.synced_percent),
             error,

@@ -61,7 +61,7 @@ impl Default for Alerts {
 impl Alerts {
     /// Takes the server's settings. After a change, lasting conditions are reported again.
     pub(crate) fn configure(&self, settings: Option<&AlertSettings>) {
-        let settings = settings.map(Settings::from).unwrap_or_default();
+        let settings = settings.map_or_default(Settings::from);
         if settings != *self.settings() {
             self.settings.send_replace(Arc::new(settings));
             *self.limiter() = Limiter::default();

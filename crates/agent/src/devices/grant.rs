@@ -24,7 +24,7 @@ pub(super) fn grant(
         .unwrap_or(&nothing);
     let mut grant = Grant {
         cpus: shared_cpus.to_owned(),
-        label: devices.map(PodDevices::to_label).unwrap_or_default(),
+        label: devices.map_or_default(PodDevices::to_label),
         ..Grant::default()
     };
     for (resource, ids) in ids {

@@ -77,7 +77,7 @@ impl Ledger {
     /// The devices that are present, and that no pod has.
     pub(super) fn free_ids(&self, resource: &str) -> Vec<String> {
         let used = self.used(resource);
-        let mut ids = self.pools.get(resource).map(Pool::present).unwrap_or_default();
+        let mut ids = self.pools.get(resource).map_or_default(Pool::present);
         ids.retain(|id| !used.contains(id.as_str()));
         ids
     }
@@ -124,7 +124,7 @@ impl Ledger {
         let mut checked = held.clone();
         for resource in held.resources() {
             let mut impaired = held.all(resource);
-            for id in self.pools.get(resource).map(Pool::present).unwrap_or_default() {
+            for id in self.pools.get(resource).map_or_default(Pool::present) {
                 impaired.remove(id.as_str());
             }
             let is_unlisted = self.of_plugins.contains(resource) && self.devices(resource).is_empty();
@@ -212,8 +212,7 @@ impl Ledger {
         let own: Vec<String> = self
             .held
             .get(uid)
-            .map(|held| held.all(resource).into_iter().map(str::to_owned).collect())
-            .unwrap_or_default();
+            .map_or_default(|held| held.all(resource).into_iter().map(str::to_owned).collect());
         let used = self.used(resource);
         let pool = self.pools.get(resource);
         let short = || {

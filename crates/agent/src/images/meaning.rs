@@ -48,7 +48,7 @@ fn pin(image: String, info: ImageInfo, digest: Option<Digest>) -> ImagePin {
     ImagePin {
         image,
         id: info.id,
-        digest: digest.map(|digest| digest.to_string()).unwrap_or_default(),
+        digest: digest.map_or_default(|digest| digest.to_string()),
         node: String::new(),
         created_millis: info.created.map_or(0, Time::as_millis),
     }

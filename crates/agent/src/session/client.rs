@@ -415,8 +415,9 @@ impl Writer {
         }
     }
 
-    async fn send(&mut self, message: AgentMessage) -> Result<(), mpsc::error::SendError<AgentMessage>> {
+    async fn send(&mut self, message: AgentMessage) -> Result<(), mpsc::error::SendError<()>> {
         self.sent += 1;
-        self.up.send(message).await
+        self.up.reserve().await?.send(message);
+        Ok(())
     }
 }

@@ -134,7 +134,7 @@ pub(super) fn node(view: &NodeView<'_>, now: Time) -> Node {
         declared_features: DECLARED_FEATURES.map(str::to_owned).into(),
         csi_drivers: view.csi.drivers(),
         volumes_in_use: view.csi.volumes_in_use(),
-        runtime_handlers: engine.info.as_ref().map(runtime_handlers).unwrap_or_default(),
+        runtime_handlers: engine.info.as_ref().map_or_default(runtime_handlers),
         ..NodeStatus::default()
     };
     node.status.daemon_endpoints.kubelet_endpoint.port = skep_api::well_known::KUBELET_PORT.into();

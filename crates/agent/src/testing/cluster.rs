@@ -226,7 +226,7 @@ pub(super) async fn serve(listener: TcpListener, tls: Tls, routes: Routes) {
             let service = routes.map_request(move |mut request: http::Request<hyper::body::Incoming>| {
                 request
                     .extensions_mut()
-                    .extend(identity.clone().map(extension).unwrap_or_default());
+                    .extend(identity.clone().map_or_default(extension));
                 request
             });
             // The client notices a broken connection itself.

@@ -300,8 +300,8 @@ impl FakeService {
         Welcome {
             heartbeat_seconds: 1,
             cluster_id: self.cluster_id.clone(),
-            servers: cluster.map(|cluster| cluster.servers()).unwrap_or_default(),
-            ca_bundle_pem: cluster.map(|cluster| cluster.bundle_pem()).unwrap_or_default(),
+            servers: cluster.map_or_default(|cluster| cluster.servers()),
+            ca_bundle_pem: cluster.map_or_default(|cluster| cluster.bundle_pem()),
             ..Welcome::default()
         }
     }

@@ -223,6 +223,5 @@ fn describe(usage: &mut MachineUsage, facts: &MachineFacts) {
     usage.interface = facts
         .uplink
         .as_ref()
-        .map(|uplink| uplink.interface.clone())
-        .unwrap_or_default();
+        .map_or_default(|uplink| uplink.interface.clone());
 }

@@ -41,7 +41,7 @@ impl CustomObject {
     /// A field as field selectors compare it; empty if it is not set.
     pub fn text(&self, path: &str) -> String {
         let value = self.field(path).filter(|value| !value.is_null());
-        value.map(jsonpath::show).unwrap_or_default()
+        value.map_or_default(jsonpath::show)
     }
 
     /// The schema of the fields that all custom kinds share.

@@ -41,10 +41,7 @@ impl<'a> Schema<'a> {
     }
 
     pub(crate) fn list(self, keyword: &str) -> &'a [Value] {
-        self.node[keyword]
-            .as_array()
-            .map(Vec::as_slice)
-            .unwrap_or_default()
+        self.node[keyword].as_array().map_or_default(Vec::as_slice)
     }
 
     pub(crate) fn words(self, keyword: &str) -> impl Iterator<Item = &'a str> + use<'a> {

@@ -7,7 +7,7 @@ use crate::schema::{Field, ListMerge, Markers, Shape, Struct};
 /// The markers of the field `name` in the type `owner`; none for unknown ones.
 pub(super) fn markers(owner: Option<&Struct>, name: &str) -> Markers {
     let field = owner.and_then(|owner| owner.fields.get(name));
-    field.map(|field| field.markers).unwrap_or_default()
+    field.map_or_default(|field| field.markers)
 }
 
 /// The merge key of an item. For ports it includes the protocol, for spread constraints the action, so that items that

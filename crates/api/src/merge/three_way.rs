@@ -32,9 +32,7 @@ const SERVER_SET: [&str; 7] = [
 pub fn three_way(last_applied: Option<&Value>, live: &Value, desired: &Value, kind: Kind) -> Value {
     let shape = schema::of(kind);
     let mut desired = normal(desired, kind, shape);
-    let mut last = last_applied
-        .map(|last| normal(last, kind, shape))
-        .unwrap_or_default();
+    let mut last = last_applied.map_or_default(|last| normal(last, kind, shape));
     if kind.has_status() || !kind.is_custom() {
         desired.remove("status");
         last.remove("status");

@@ -55,9 +55,7 @@ pub fn problem(pod: &Pod) -> String {
 fn container_problem(container: &ContainerStatus) -> Option<String> {
     let name = &container.name;
     let last = container.last_state.terminated.as_ref();
-    let last = last
-        .map(|ended| format!(", last exit code {}", ended.exit_code))
-        .unwrap_or_default();
+    let last = last.map_or_default(|ended| format!(", last exit code {}", ended.exit_code));
     if let Some(waiting) = &container.state.waiting {
         let message = if waiting.message.is_empty() {
             String::new()

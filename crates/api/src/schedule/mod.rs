@@ -79,7 +79,7 @@ impl Schedule {
     pub fn latest(&self, since: Time, until: Time) -> Option<Time> {
         if let Rule::Every(interval) = &self.rule {
             let passed = whole_intervals(until.since(since), *interval);
-            return Some(since.plus(passed)).filter(|_| !passed.is_zero());
+            return (!passed.is_zero()).then_some(since.plus(passed));
         }
         let next = |after| self.next(since, after).filter(|run| *run <= until);
         let mut latest = next(since)?;

@@ -103,8 +103,7 @@ fn quantities_are_written_in_canonical_form() {
     ] {
         let written = text
             .parse::<Quantity>()
-            .map(|quantity| quantity.to_string())
-            .unwrap_or_default();
+            .map_or_default(|quantity| quantity.to_string());
         assert_eq!(written, canonical, "{text}");
     }
 }

@@ -153,10 +153,7 @@ fn json_bytes_min(schema: &Value) -> u64 {
         Type::Named("bool") => 4,
         Type::Named("timestamp") => 21,
         _ => {
-            let required = schema["required"]
-                .as_array()
-                .map(Vec::as_slice)
-                .unwrap_or_default();
+            let required = schema["required"].as_array().map_or_default(Vec::as_slice);
             let fields = schema["properties"].as_object().into_iter().flatten();
             let stated = fields.filter(|(name, field)| {
                 field["default"].is_null() && required.iter().any(|one| one == name.as_str())

@@ -249,7 +249,7 @@ pub(crate) async fn run(command: Command, ctx: &Context) -> anyhow::Result<ExitC
         Command::Config(args) => config::run(args, ctx).await,
         Command::Convert(args) => convert::run(args, ctx).await,
         Command::Cordon(args) => cordon::run(args, ctx).await,
-        Command::Cp(args) => cp::run(args, ctx).await,
+        Command::Cp(args) => cp::run(args, ctx).await.map(|()| ExitCode::SUCCESS),
         Command::Create(args) => create::run(args, ctx).await,
         Command::Dashboard(args) => dashboard::run(args, ctx).await,
         Command::Debug(args) => debug::run(args, ctx).await,

@@ -121,7 +121,7 @@ fn rows(nodes: &[Node], pods: &[Pod], upgrade: Option<&Upgrade>, now: Time) -> V
 impl Row {
     fn new(node: &Node, upgrade: Option<&Upgrade>, now: Time) -> Self {
         let ready = NodeCondition::find(&node.status.conditions, NodeConditionType::Ready);
-        let (status, silent_since) = match ready.map(|ready| ready.status).unwrap_or_default() {
+        let (status, silent_since) = match ready.map_or_default(|ready| ready.status) {
             ConditionStatus::True => ("Ready", None),
             ConditionStatus::False => ("NotReady", None),
             ConditionStatus::Unknown => (

@@ -145,7 +145,7 @@ impl<'a> Target<'a> {
                 }
                 let decoded = self.state.decode(document, skep_api::admit::Validation::Strict);
                 *custom = decoded
-                    .map_err(|causes| causes.first().map(ToString::to_string).unwrap_or_default())?
+                    .map_err(|causes| causes.first().map_or_default(ToString::to_string))?
                     .object;
                 custom.meta_mut().clone_from(self.object.meta());
             }

@@ -71,5 +71,5 @@ impl Conditions {
 /// The items of a list in the status.
 pub(super) fn listed<'a>(object: &'a CustomObject, list: &str) -> &'a [Value] {
     let items = object.field("status").and_then(|status| status[list].as_array());
-    items.map(Vec::as_slice).unwrap_or_default()
+    items.map_or_default(Vec::as_slice)
 }

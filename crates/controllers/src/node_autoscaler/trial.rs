@@ -84,8 +84,7 @@ impl<'a> Trial<'a> {
         checked.map_err(|rejections| {
             rejections
                 .first()
-                .map(|why| why.of_node(UNNAMED).replace(node, "(new)"))
-                .unwrap_or_default()
+                .map_or_default(|why| why.of_node(UNNAMED).replace(node, "(new)"))
         })
     }
 

@@ -71,9 +71,7 @@ fn resumed(ctx: &Context<'_>, workload: &Object, policy: &Policy, seen: &Observe
     } else {
         CANARY
     });
-    let steps_hash = steps
-        .map(|text| word(fnv(&[text.as_bytes()]), 8))
-        .unwrap_or_default();
+    let steps_hash = steps.map_or_default(|text| word(fnv(&[text.as_bytes()]), 8));
     if is_same && (stored.phase == RolloutPhase::Complete || stored.steps_hash == steps_hash) {
         return stored;
     }

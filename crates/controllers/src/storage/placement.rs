@@ -211,8 +211,7 @@ impl<'a> Restriction<'a> {
         let other = &other.metadata.name;
         let remedy = volume
             .external()
-            .map(|_| out_of_service::remedy(self.state, node))
-            .unwrap_or_default();
+            .map_or_default(|_| out_of_service::remedy(self.state, node));
         if one_pod {
             let why = format!("pod {other} uses it, and it is ReadWriteOncePod{remedy}");
             if !preempts {

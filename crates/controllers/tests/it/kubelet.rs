@@ -112,7 +112,7 @@ fn running(pod: &Pod, since: Time, ready: bool) -> skep_api::PodStatus {
         running: Some(state),
         ..ContainerState::default()
     };
-    report(pod, PodPhase::Running, state, Some(since).filter(|_| ready))
+    report(pod, PodPhase::Running, state, ready.then_some(since))
 }
 
 fn exited(pod: &Pod, at: Time) -> skep_api::PodStatus {

@@ -136,7 +136,7 @@ impl Converter<'_> {
         let name = self.engine_name(key);
         let mut addresses = Vec::new();
         for node in fixed_addresses(service, key) {
-            let known = Some(&subnets[..]).filter(|_| !definition["external"].is_true());
+            let known = (!definition["external"].is_true()).then_some(&subnets[..]);
             let address = fixed_address(service, node.str(), known).and_then(|address| {
                 match self
                     .output

@@ -176,8 +176,7 @@ pub(super) fn expand_all<'a>(list: &'a Node, report: &mut Report) -> Vec<Port<'a
     }
     report
         .spend(&list.at, ports.len() * PORT_BYTES)
-        .map(|()| ports)
-        .unwrap_or_default()
+        .map_or_default(|()| ports)
 }
 
 /// Of a published range for a single target, the first port is taken.

@@ -7,7 +7,7 @@ use super::fields::flag;
 use crate::{Report, node::Node};
 
 pub(super) fn of_container(service: &Node, report: &mut Report) -> Json {
-    let ids = Some(service["user"].str()).filter(|_| named_user(service).is_none());
+    let ids = named_user(service).is_none().then_some(service["user"].str());
     let (user, group) = user_and_group(ids.unwrap_or_default());
     let mut context = json!({
         "runAsUser": id(user),

@@ -92,8 +92,8 @@ impl<'a> Converter<'a> {
         ]
         .map(|key| &node[key]);
         let of_workload = ["mode", "placement", "update_config"].map(|key| &deploy[key]);
-        let count = Some(deploy["replicas"].or(&node["scale"]))
-            .filter(|_| guest.replicas() != host.replicas().or(Some(1)));
+        let count = (guest.replicas() != host.replicas().or(Some(1)))
+            .then_some(deploy["replicas"].or(&node["scale"]));
         for setting in of_network
             .into_iter()
             .chain(of_workload)

@@ -125,7 +125,7 @@ impl Loader<'_> {
 /// Adds the variables of a service's `env_file` and `label_file` to its own. Later files win over earlier ones.
 pub(super) fn fold_files(service: &mut Node) {
     for (from, into) in [("env_file", "environment"), ("label_file", "labels")] {
-        let files = service.get_mut(from).map(Node::items_mut).unwrap_or_default();
+        let files = service.get_mut(from).map_or_default(Node::items_mut);
         let contents: Vec<Node> = files.iter_mut().rev().map(|file| file.take(CONTENT)).collect();
         for (name, value) in contents.iter().flat_map(Node::entries) {
             if !service[into].is_set() {

@@ -96,11 +96,7 @@ impl Channel {
             Ok(Answer {
                 revision,
                 takes_copies: true,
-                copy: site
-                    .copy
-                    .as_ref()
-                    .map(|copy| copy.digest.clone())
-                    .unwrap_or_default(),
+                copy: site.copy.as_ref().map_or_default(|copy| copy.digest.clone()),
                 requests: open.map(|asked| asked.signed.clone()).collect(),
                 ..Answer::default()
             })

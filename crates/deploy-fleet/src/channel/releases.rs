@@ -77,7 +77,11 @@ impl Channel {
 
     /// A release that the site runs or has yet to take, and that none of these keys has signed.
     pub(super) fn release_without_key(&self, plan: &Plan, site: &Site, keys: &[PublicKey]) -> Option<String> {
-        let own = Some(site.report.revision.as_str()).filter(|_| site.report.rejection.is_empty());
+        let own = site
+            .report
+            .rejection
+            .is_empty()
+            .then_some(site.report.revision.as_str());
         let ends = own
             .into_iter()
             .chain([plan.next_on_the_way(site, plan.latest()), plan.latest()]);

@@ -122,7 +122,7 @@ impl SiteCopy {
         let is_gone = |hash: &&String| !self.lines.contains_key(*hash);
         let head = Head {
             digest: self.digest(),
-            base: base.map(digest_of_index).unwrap_or_default(),
+            base: base.map_or_default(digest_of_index),
             removed: base.into_iter().flatten().filter(is_gone).cloned().collect(),
             ..self.head.clone()
         };

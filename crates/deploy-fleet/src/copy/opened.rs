@@ -61,7 +61,7 @@ impl OpenedCopy {
 
     /// When the site last had this state, by the channel's clock.
     pub fn time(&self) -> Time {
-        self.site.copy.as_ref().map(|copy| copy.time).unwrap_or_default()
+        self.site.copy.as_ref().map_or_default(|copy| copy.time)
     }
 
     /// A sentence with the site's name and the copy's age.

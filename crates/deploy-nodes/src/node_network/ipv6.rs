@@ -196,10 +196,7 @@ async fn wait(ctx: &Context) -> anyhow::Result<Vec<String>> {
     let deadline = Instant::now() + TIMEOUT;
     loop {
         let (families, nodes) = read(ctx).await?;
-        let wanted = families
-            .prefix
-            .map(|prefix| prefix.to_string())
-            .unwrap_or_default();
+        let wanted = families.prefix.map_or_default(|prefix| prefix.to_string());
         let is_behind = |node: &&Node| {
             let report = Tunnels::of(node).unwrap_or_default();
             is_awaited(node) && (report.ipv6 != wanted || report.ipv6_only != families.is_only)

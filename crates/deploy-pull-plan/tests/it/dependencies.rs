@@ -46,7 +46,7 @@ fn message(apps: &[Application], revision: &str) -> String {
     let unmet = unmet_dependency(&apps[0], revision, &|key| {
         apps.iter().find(|app| app.key() == *key)
     });
-    unmet.map(|unmet| unmet.message).unwrap_or_default()
+    unmet.map_or_default(|unmet| unmet.message)
 }
 
 #[test]

@@ -64,7 +64,7 @@ fn york() -> SiteReport {
 fn only_a_signed_fresh_and_accepted_request_for_this_cluster_is_due() {
     let refusal = |request: Request, is_signed, seconds| {
         let outcome = Ledger::default().judge(&request, is_signed, &york(), Time::from_secs(seconds));
-        outcome.map(|outcome| outcome.message).unwrap_or_default()
+        outcome.map_or_default(|outcome| outcome.message)
     };
     let backup = Errand::Backup {
         schedule: String::new(),

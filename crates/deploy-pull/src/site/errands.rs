@@ -101,9 +101,7 @@ async fn carry_out(ctx: &Context, spec: &PullSpec, request: &Request, file: &Pat
             "its file is larger than 32 MiB: ask for less"
         );
         Ok(RequestOutcome {
-            file: fs::read(file)
-                .map(|bytes| digest_of(&bytes).hex())
-                .unwrap_or_default(),
+            file: fs::read(file).map_or_default(|bytes| digest_of(&bytes).hex()),
             ..RequestOutcome::new(&request.id, RequestState::Done, cut(&message, MESSAGE_BYTES_MAX))
         })
     };

@@ -55,7 +55,7 @@ pub(super) async fn send(ctx: Option<&Context>, spec: &PullSpec, work: &SiteWork
         (None, Some(ctx)) => within(READ_TIMEOUT, stored::create_key(ctx, spec)).await.ok(),
         (key, _) => key,
     };
-    report.key = key.as_ref().map(short_key).unwrap_or_default();
+    report.key = key.as_ref().map_or_default(short_key);
     let ledger: Ledger = stored::json(work, stored::LEDGER).unwrap_or_default();
     for (request, is_signed) in requests(spec, on_stick.as_ref().unwrap_or(&work.answer)) {
         let outcome = ledger.judge(&request, is_signed, &work.report, now());

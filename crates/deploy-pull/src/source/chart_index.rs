@@ -226,9 +226,7 @@ fn line(name: &str, entry: &Entry) -> Option<String> {
         .as_deref()
         .unwrap_or_default()
         .trim_start_matches("sha256:");
-    let digest = Digest::from_hex(digest)
-        .map(|digest| digest.to_string())
-        .unwrap_or_default();
+    let digest = Digest::from_hex(digest).map_or_default(|digest| digest.to_string());
     let version = entry.version.as_deref()?;
     let url = entry.urls.as_ref()?.first()?;
     skep_api::VersionRange::version(version)?;

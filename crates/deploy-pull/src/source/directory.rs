@@ -15,11 +15,11 @@ const BUNDLES_MAX: usize = 100;
 /// `NAME@ID` of the newest bundle; empty if there is none.
 pub(super) fn offer(spec: &PullSpec) -> anyhow::Result<String> {
     let bundles = all(spec, None)?;
-    Ok(bundles.last().map(Bundle::revision).unwrap_or_default())
+    Ok(bundles.last().map_or_default(Bundle::revision))
 }
 
 pub(super) fn find(spec: &PullSpec, revision: &str) -> anyhow::Result<Vec<Bundle>> {
-    let mut bundles = all(spec, Some(revision).filter(|_| !spec.source.site.is_empty()))?;
+    let mut bundles = all(spec, (!spec.source.site.is_empty()).then_some(revision))?;
     let bases = answer_on_stick(spec).bases;
     let mut chain = Vec::new();
     let mut next = bundles.iter().position(|bundle| bundle.revision() == revision);

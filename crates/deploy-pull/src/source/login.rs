@@ -73,8 +73,7 @@ impl<'a> Login<'a> {
     /// The machine's CAs, and that of the Secret.
     pub(super) fn trust(self) -> skep_http::Trust {
         let ca = self.text("ca.crt");
-        ca.map(|pem| skep_http::Trust::MachineAnd(vec![pem.as_bytes().to_vec()]))
-            .unwrap_or_default()
+        ca.map_or_default(|pem| skep_http::Trust::MachineAnd(vec![pem.as_bytes().to_vec()]))
     }
 
     pub(super) fn registry(self) -> Remote {

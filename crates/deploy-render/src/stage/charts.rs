@@ -38,7 +38,7 @@ impl Stage<'_> {
         let [name, version, repository] =
             ["name", "version", "repo"].map(|field| match fields.remove(field) {
                 Some(Value::String(text)) => text,
-                other => other.map(|number| number.to_string()).unwrap_or_default(),
+                other => other.map_or_default(|number| number.to_string()),
             });
         ensure!(!name.is_empty(), "name: is missing");
         ensure!(

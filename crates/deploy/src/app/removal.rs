@@ -27,12 +27,7 @@ pub async fn remove(
     consent: Consent,
 ) -> anyhow::Result<()> {
     let meta = &app.metadata;
-    let method = app
-        .spec
-        .releases
-        .last()
-        .map(|release| release.method)
-        .unwrap_or_default();
+    let method = app.spec.releases.last().map_or_default(|release| release.method);
     let record = removable(ctx, app, pruning).await?;
     audit(&record, pruning, consent).await?.conclude(false)?;
     pulled::withdraw(ctx, app).await?;

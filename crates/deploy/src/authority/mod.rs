@@ -217,7 +217,7 @@ impl<'a> Audit<'a> {
         for batch in batches(changes) {
             let verdict = Verdict::of(self.ctx, records, batch).await?;
             for Refusal { index, why } in &verdict.refusals {
-                let title = batch.get(*index).map(Intent::title).unwrap_or_default();
+                let title = batch.get(*index).map_or_default(Intent::title);
                 self.object(&verdict, title, why);
             }
         }

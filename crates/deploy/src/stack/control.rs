@@ -102,7 +102,7 @@ impl Services<'_> {
         let mut growing = Vec::new();
         for (name, count) in counts {
             self.check_scale(self.get(name)?, *count).await?;
-            growing.extend(Some(self.get(name)?).filter(|_| *count > 0));
+            growing.extend((*count > 0).then_some(self.get(name)?));
         }
         let named = self.select(&Vec::from_iter(counts.iter().map(|(name, _)| name.clone())))?;
         ports::check_start(self.ctx, self.stack, &growing).await?;

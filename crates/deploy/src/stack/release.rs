@@ -60,7 +60,7 @@ async fn warn_of_lost_edits(ctx: &Context, stack: &str, origin: &Origin) {
         .ok()
         .flatten()
         .and_then(|content| content.project);
-    let lost = last.map(|old| old.edits_missing_in(new)).unwrap_or_default();
+    let lost = last.map_or_default(|old| old.edits_missing_in(new));
     if !lost.is_empty() {
         ctx.warn(format_args!(
             "this overwrites what was edited in the dashboard, in {}: its Releases show the edit",

@@ -57,7 +57,7 @@ pub(crate) async fn move_data(ctx: &Context, id: &ResourceId, target: &Target) -
                 id.name,
                 claim.spec.class(),
                 claim.spec.size(),
-                node.map(|name| format!(" on node {name}")).unwrap_or_default()
+                node.map_or_default(|name| format!(" on node {name}"))
             );
             ctx.note("Going on with the move that was begun earlier; --undo gives it up");
             replaceable_pods(ctx, &claim).await?
@@ -189,8 +189,7 @@ pub(super) async fn check_replicable(ctx: &Context, class: &str, node: Option<&s
     ensure!(
         nodes.len() > 1 && node.is_none_or(|name| nodes.iter().any(|node| node.metadata.name == name)),
         "class {class} needs two nodes with DRBD 8.4{}: install drbd-utils, and a kernel with the module drbd",
-        node.map(|name| format!(", {name} among them"))
-            .unwrap_or_default()
+        node.map_or_default(|name| format!(", {name} among them"))
     );
     Ok(())
 }

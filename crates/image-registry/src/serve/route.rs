@@ -20,9 +20,7 @@ impl Route {
     pub(super) fn of(uri: &Uri) -> Result<Self> {
         let path = uri.path().trim_end_matches('/').replace("%3A", ":");
         // containerd names the mirrored registry in the query.
-        let prefix = parameter(uri, "ns")
-            .map(|registry| registry + "/")
-            .unwrap_or_default();
+        let prefix = parameter(uri, "ns").map_or_default(|registry| registry + "/");
         let image = |name: &[&str], version: &str| reference(&(prefix.clone() + &name.join("/")), version);
         Ok(match path.split('/').skip(1).collect::<Vec<_>>().as_slice() {
             ["v2"] => Self::Version,

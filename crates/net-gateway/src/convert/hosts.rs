@@ -218,7 +218,7 @@ impl Hosts {
                 .collect()
         };
         let secure = Vec::from_iter(ingresses.iter().filter(|ingress| !ingress.spec.tls.is_empty()));
-        let mut annotations = secure.first().map(|first| issuer(first)).unwrap_or_default();
+        let mut annotations = secure.first().map_or_default(|first| issuer(first));
         if secure.iter().any(|ingress| {
             ingress.metadata.namespace != self.gateway.namespace || issuer(ingress) != annotations
         }) {

@@ -88,7 +88,7 @@ impl Attempts<'_> {
                 }
                 Err(Failure::Unsent(unsent, cause)) => {
                     endpoint.avoid();
-                    let unsent = Some(*unsent).filter(|_| self.retries_after(&cause));
+                    let unsent = self.retries_after(&cause).then_some(*unsent);
                     (Err(cause), unsent)
                 }
             };

@@ -88,7 +88,7 @@ impl<'a> RequestContext<'a> {
         let query = self.uri.query().unwrap_or_default();
         match variable {
             Variable::Group(number) => self.groups().get(*number).map_or("", String::as_str).into(),
-            Variable::Header(name) => headers.get(name).map(text).unwrap_or_default(),
+            Variable::Header(name) => headers.get(name).map_or_default(text),
             Variable::Cookie(name) => cookie(headers, name).unwrap_or_default().into(),
             Variable::Argument(name) => {
                 let mut pairs = query.split('&').filter_map(|pair| pair.split_once('='));

@@ -186,7 +186,7 @@ impl Body for Reply {
     fn size_hint(&self) -> SizeHint {
         match &self.content {
             Content::Text(text) => SizeHint::with_exact(text.len() as u64),
-            content => content.body().map(Body::size_hint).unwrap_or_default(),
+            content => content.body().map_or_default(Body::size_hint),
         }
     }
 }

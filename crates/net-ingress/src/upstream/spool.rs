@@ -132,7 +132,7 @@ impl Share {
     fn grow(&mut self, bytes: u64) -> bool {
         let taken = self
             .left
-            .fetch_update(Relaxed, Relaxed, |left| left.checked_sub(bytes));
+            .try_update(Relaxed, Relaxed, |left| left.checked_sub(bytes));
         self.bytes += taken.map_or(0, |_| bytes);
         taken.is_ok()
     }

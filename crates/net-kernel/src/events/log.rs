@@ -18,7 +18,7 @@ pub(super) fn notice(event: Option<&KernelMessage<'_>>) -> Option<Notice> {
     let attributes = event.body.get(4..)?;
     let (protocol, from, to) = ends(find(attributes, HEAD)?)?;
     Some(Notice::Logged {
-        prefix: find(attributes, PREFIX).map(text).unwrap_or_default(),
+        prefix: find(attributes, PREFIX).map_or_default(text),
         protocol,
         from,
         to,

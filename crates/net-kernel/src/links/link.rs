@@ -72,7 +72,7 @@ impl Link {
             peer: find(attributes, LINK).and_then(u32_of).unwrap_or(index),
             is_up: u32_of(&fixed[8..])? & UP != 0,
             has_carrier: u32_of(&fixed[8..])? & LOWER_UP != 0,
-            alias: find(attributes, ALIAS).map(text).unwrap_or_default(),
+            alias: find(attributes, ALIAS).map_or_default(text),
         })
     }
 }

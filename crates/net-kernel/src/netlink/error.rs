@@ -26,7 +26,7 @@ impl NetlinkError {
             .and_then(|ext_ack| find(ext_ack, MESSAGE));
         Self {
             errno: Errno::from_raw(code),
-            reason: ext_ack.map(text).unwrap_or_default(),
+            reason: ext_ack.map_or_default(text),
         }
     }
 }

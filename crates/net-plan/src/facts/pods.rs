@@ -116,7 +116,7 @@ impl Pod {
             spec: reduced_spec(self.node.to_string(), self.host_network, ports.collect()).into(),
             status: PodStatus {
                 phase: self.phase,
-                pod_ip: self.address.as_ref().map(ToString::to_string).unwrap_or_default(),
+                pod_ip: self.address.as_ref().map_or_default(ToString::to_string),
                 ..PodStatus::default()
             },
         };

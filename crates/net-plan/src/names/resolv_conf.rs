@@ -39,9 +39,7 @@ pub struct ResolvConf {
 impl ResolvConf {
     /// That of this machine; `read` returns the text of a file, or none where it cannot be read.
     pub fn of_machine(read: impl Fn(&str) -> Option<String>) -> Self {
-        let own = read("/etc/resolv.conf")
-            .map(|text| Self::parse(&text))
-            .unwrap_or_default();
+        let own = read("/etc/resolv.conf").map_or_default(|text| Self::parse(&text));
         let resolved = |server: &String| RESOLVED_ADDRESSES.contains(&server.as_str());
         if !own.nameservers.iter().any(resolved) {
             return own;

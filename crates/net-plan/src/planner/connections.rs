@@ -78,7 +78,7 @@ impl Planner {
         };
         let who = match (peer.pod, peer.address) {
             (Some((key, _)), _) => format!("pod {key}"),
-            (None, address) => address.as_ref().map(ToString::to_string).unwrap_or_default(),
+            (None, address) => address.as_ref().map_or_default(ToString::to_string),
         };
         let policies: Vec<String> = policies.iter().map(ToString::to_string).collect();
         let port = to.port();

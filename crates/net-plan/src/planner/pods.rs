@@ -82,7 +82,7 @@ impl LocalPod {
 /// A reduced pod with this address instead of the reported one.
 pub(super) fn fact(pod: &Pod, address: Option<IpAddr>) -> Object {
     let mut pod = pod.clone();
-    pod.status.pod_ip = address.as_ref().map(ToString::to_string).unwrap_or_default();
+    pod.status.pod_ip = address.as_ref().map_or_default(ToString::to_string);
     if address.is_some() {
         pod.status.phase = PodPhase::Running;
     }

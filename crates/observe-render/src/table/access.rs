@@ -81,7 +81,7 @@ pub(super) fn request_row(request: &CertificateSigningRequest, now: Time) -> Vec
         age(now, request.metadata.creation_timestamp),
         spec.signer_name.clone(),
         spec.username.clone(),
-        or_none(lifetime.map(duration::human).unwrap_or_default()),
+        or_none(lifetime.map_or_default(duration::human)),
         request.summary(),
     ]
 }

@@ -29,6 +29,6 @@ pub(super) fn row(app: &Application, now: Time) -> Vec<String> {
         health.map_or("Unknown", |health| &health.reason).to_owned(),
         synced.map_or("<none>", |synced| &synced.reason).to_owned(),
         age(now, app.metadata.creation_timestamp),
-        problem.map(|problem| problem.message.clone()).unwrap_or_default(),
+        problem.map_or_default(|problem| problem.message.clone()),
     ]
 }

@@ -59,8 +59,7 @@ impl Layout {
             let found = path.find(&document).unwrap_or_default();
             found
                 .first()
-                .map(|value| cell(value, &column.r#type, now))
-                .unwrap_or_default()
+                .map_or_default(|value| cell(value, &column.r#type, now))
         });
         let age = printer
             .definition

@@ -76,7 +76,7 @@ fn address(node: &Node, wanted: NodeAddressType) -> String {
         .addresses
         .iter()
         .find(|address| address.r#type == wanted);
-    or_none(found.map(|found| found.address.as_str()).unwrap_or_default())
+    or_none(found.map_or_default(|found| found.address.as_str()))
 }
 
 fn or_unknown(text: &str) -> String {

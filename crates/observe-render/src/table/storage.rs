@@ -117,10 +117,7 @@ pub(super) fn volume_row(volume: &PersistentVolume, now: Time) -> Vec<String> {
         AccessMode::abbreviate(&spec.access_modes),
         format!("{:?}", spec.persistent_volume_reclaim_policy),
         storage_phase(meta, volume.status.phase),
-        volume
-            .holder()
-            .map(|(_, key)| key.to_string())
-            .unwrap_or_default(),
+        volume.holder().map_or_default(|(_, key)| key.to_string()),
         spec.storage_class_name.clone(),
         age(now, meta.creation_timestamp),
         or_none(volume.home().unwrap_or_default()),
@@ -135,11 +132,7 @@ pub(super) fn claim_row(claim: &PersistentVolumeClaim, now: Time) -> Vec<String>
         meta.name.clone(),
         storage_phase(meta, status.phase),
         claim.spec.volume_name.clone(),
-        status
-            .capacity
-            .get(STORAGE)
-            .map(ToString::to_string)
-            .unwrap_or_default(),
+        status.capacity.get(STORAGE).map_or_default(ToString::to_string),
         AccessMode::abbreviate(&status.access_modes),
         claim.spec.class().to_owned(),
         age(now, meta.creation_timestamp),
@@ -164,8 +157,7 @@ pub(super) fn snapshot_row(snapshot: &VolumeSnapshot, now: Time) -> Vec<String> 
         snapshot
             .status
             .restore_size
-            .map(|size| size.to_string())
-            .unwrap_or_default(),
+            .map_or_default(|size| size.to_string()),
         age(now, snapshot.metadata.creation_timestamp),
     ]
 }

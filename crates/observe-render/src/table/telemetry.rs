@@ -24,7 +24,7 @@ pub(super) fn row(export: &TelemetryExport, now: Time) -> Vec<String> {
     vec![
         export.metadata.name.clone(),
         export.spec.endpoint.clone(),
-        format!("{:?}", worst.map(|worst| worst.state).unwrap_or_default()),
+        format!("{:?}", worst.map_or_default(|worst| worst.state)),
         age(now, export.metadata.creation_timestamp),
         String::from_iter(cause.map(|worst| format!("{:?}: {}", worst.signal, worst.message))),
     ]

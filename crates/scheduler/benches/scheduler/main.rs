@@ -139,7 +139,7 @@ fn print(row: &Row, measured: &Measured, json: bool) {
         );
         return;
     }
-    let bound = row.bound.map(|bound| format!("{bound:.3}")).unwrap_or_default();
+    let bound = row.bound.map_or_default(|bound| format!("{bound:.3}"));
     println!(
         "{:58} {secs:>9.4} {:>9.4} {per_second:>11.0} {bound:>9}",
         row.name, measured.elapsed

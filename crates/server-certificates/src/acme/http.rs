@@ -68,7 +68,7 @@ impl HttpClient for Http {
             head.uri = url
                 .try_into()
                 .map_err(|error| instant_acme::Error::Other(Box::new(error)))?;
-            let server = head.uri.authority().map(ToString::to_string).unwrap_or_default();
+            let server = head.uri.authority().map_or_default(ToString::to_string);
             let response = skep_http::fetch(Request::from_parts(head, body), &options).await;
             let response =
                 response.map_err(|error| instant_acme::Error::Other(format!("{server}: {error}").into()))?;

@@ -87,7 +87,7 @@ impl<'a> Request<'a> {
             ("MACHINE_ZONE", self.zone.unwrap_or_default()),
             (
                 "JOIN_SERVERS",
-                &self.join.map(|join| join.servers.join(",")).unwrap_or_default(),
+                &self.join.map_or_default(|join| join.servers.join(",")),
             ),
             ("JOIN_TOKEN", self.join.map_or("", |join| &join.token)),
         ]);

@@ -100,7 +100,7 @@ struct Keys {
 
 impl Keys {
     fn new(fields: Fields, message: Option<&'static Message>) -> Self {
-        let always = message.map(Message::always_written).unwrap_or_default();
+        let always = message.map_or_default(Message::always_written);
         let missing = (1 << (fields.len() + always.len())) - 1;
         Self {
             fields,

@@ -92,12 +92,7 @@ pub(crate) async fn forward(
         .extension(service)
         .await
         .map_err(|error| relay::unreachable(&error))?;
-    let url = head
-        .uri
-        .path_and_query()
-        .cloned()
-        .map(Into::into)
-        .unwrap_or_default();
+    let url = head.uri.path_and_query().cloned().map_or_default(Into::into);
     let mut relayed = Relayed::new(head, body, url);
     introduce(&backend.caller().user, relayed.request.headers_mut())?;
     relayed.send(connection).await

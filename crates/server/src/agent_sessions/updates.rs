@@ -33,7 +33,7 @@ pub(super) async fn send_updates(
     let welcome = greeting.borrow_and_update().clone();
     send(down, Message::Welcome((*welcome).clone())).await?;
     // Before the first pod starts, the agent knows who may talk to it.
-    for part in network.as_mut().map(Subscription::snapshot).unwrap_or_default() {
+    for part in network.as_mut().map_or_default(Subscription::snapshot) {
         send(down, Message::Network(part)).await?;
     }
     let mut subscriber = sessions.wakes.enter(node);

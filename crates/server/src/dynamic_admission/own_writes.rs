@@ -310,12 +310,8 @@ fn with_mutation(state: &State, verb: &Verb, proposed: &Object, mut mutated: Val
         return Ok(Verb::Create(Box::new(object)));
     }
     let live = state.object(kind, &key);
-    let causes = live
-        .map(|live| skep_api::validate::update(live, &object))
-        .unwrap_or_default();
-    let known = live
-        .map(|live| skep_api::validate::update(live, proposed))
-        .unwrap_or_default();
+    let causes = live.map_or_default(|live| skep_api::validate::update(live, &object));
+    let known = live.map_or_default(|live| skep_api::validate::update(live, proposed));
     if causes.iter().any(|cause| !known.contains(cause)) {
         return Err(invalid(causes));
     }

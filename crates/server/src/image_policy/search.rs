@@ -31,8 +31,7 @@ pub(crate) fn search(state: &State, namespace: Option<&str>, term: &str) -> Vec<
             matches: result.unwrap_or_default(),
             scanned_at: report
                 .and_then(|report| report.scanned_at)
-                .map(|time| time.to_string())
-                .unwrap_or_default(),
+                .map_or_default(|time| time.to_string()),
         }
     };
     workloads_by_image(state, namespace)

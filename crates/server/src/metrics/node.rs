@@ -37,8 +37,7 @@ pub(crate) fn serve_at(monitor: &Monitor, address: IpAddr, request: &Parts) -> R
     let node = state
         .list::<Node>(None)
         .find(has_address)
-        .map(|node| node.metadata.key())
-        .unwrap_or_default();
+        .map_or_default(|node| node.metadata.key());
     let needs = |subresource| Attributes::object("get", Kind::Node, &node).subresource(subresource);
     let needed = match path.split('/').nth(1) {
         Some(own @ ("metrics" | "stats")) => needs(own),

@@ -24,7 +24,7 @@ impl Certificates {
     pub(super) fn follow(&mut self, state: &State, ingress: &ObjectKey) -> BTreeSet<ObjectKey> {
         let present = state.get::<Ingress>(ingress);
         let present = present.filter(|ingress| serves(state, ingress));
-        let wanted = present.map(secrets).unwrap_or_default();
+        let wanted = present.map_or_default(secrets);
         let before = self.by_ingress.remove(ingress).unwrap_or_default();
         for secret in &wanted {
             *self.named.entry(secret.clone()).or_default() += 1;

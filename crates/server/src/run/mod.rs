@@ -92,7 +92,7 @@ async fn serve(
         }),
         identity: home.clone(),
         peers,
-        tls: home.as_ref().map(|home| home.tls.clone()).unwrap_or_default(),
+        tls: home.as_ref().map_or_default(|home| home.tls.clone()),
         addresses: listeners.addresses(&config, advertised.as_deref()),
         is_witness: config.is_witness,
         settings: shared,

@@ -77,7 +77,7 @@ impl Server<'_> {
         } = &self.handles;
         let shutdown = &replica.shutdown;
         let address = listeners.address();
-        let journal = Some(open_journal(self.config)?).filter(|_| self.config.controllers);
+        let journal = self.config.controllers.then_some(open_journal(self.config)?);
         let mut parts = self.parts(listeners, queue, journal).await;
         let mut settling = pin!(self.settle());
         let mut twin = pin!(self.twin());

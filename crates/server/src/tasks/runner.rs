@@ -160,10 +160,10 @@ impl Runner {
                 Some(ended) = running.join_next() => match ended {
                     Ok((key, outcome)) => queue.done(key, outcome),
                     // The runtime is shutting down: a panic would have ended the process.
-                    Err(error) if error.is_cancelled() => return pending().await,
+                    Err(error) if error.is_cancelled() => pending().await,
                     Err(error) => std::panic::resume_unwind(error.into_panic()),
                 },
-                changed = revisions.changed() => if changed.is_err() { return pending().await },
+                changed = revisions.changed() => if changed.is_err() { pending().await },
                 () = sleep(timer.unwrap_or_default()), if timer.is_some() => continue,
             }
             if !T::DEBOUNCE.is_zero() {

@@ -65,7 +65,7 @@ fn is_a_users(object: &Object) -> bool {
 
 /// The ranges of cluster IPs, the primary one first.
 fn blocks(state: &State, ranges: &ServiceRanges) -> Vec<Cidr> {
-    let ipv4 = Some(ranges.cluster_ips).filter(|_| !state.primary_family().is_ipv6());
+    let ipv4 = (!state.primary_family().is_ipv6()).then_some(ranges.cluster_ips);
     let ipv6 = state.ipv6_prefix().map(|prefix| prefix.block(ranges.cluster_ips));
     ipv4.into_iter().chain(ipv6).collect()
 }

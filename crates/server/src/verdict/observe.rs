@@ -108,7 +108,7 @@ pub(super) fn own_name(replica: &Replica) -> String {
     let own = members
         .iter()
         .find(|member| member.id == replica.store.server_id());
-    own.map(|member| member.name.clone()).unwrap_or_default()
+    own.map_or_default(|member| member.name.clone())
 }
 
 fn own_sighting(replica: &Replica) -> Sighting {

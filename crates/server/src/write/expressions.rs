@@ -19,8 +19,7 @@ pub(super) fn admit(view: &View<'_>, new: &Object, validation: Validation) -> Re
     let stored = view
         .live
         .filter(|_| !found.is_empty())
-        .map(check::faults)
-        .unwrap_or_default();
+        .map_or_default(check::faults);
     let mut warnings = Vec::new();
     for fault in found {
         let is_waived = matches!(validation, Validation::Ignore) && !fault.is_syntax;

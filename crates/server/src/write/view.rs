@@ -82,8 +82,7 @@ impl<'a> View<'a> {
 
     pub(super) fn managers(&self) -> Vec<ManagedFieldsEntry> {
         self.live
-            .map(|live| live.meta().managed_fields.clone())
-            .unwrap_or_default()
+            .map_or_default(|live| live.meta().managed_fields.clone())
     }
 
     /// The whole document, whatever the subresource.

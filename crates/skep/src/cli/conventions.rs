@@ -57,7 +57,7 @@ fn listing_and_removing_have_both_names() {
 #[test]
 fn every_list_prints_json_and_yaml() {
     for (path, command) in commands() {
-        let about = command.get_about().map(ToString::to_string).unwrap_or_default();
+        let about = command.get_about().map_or_default(ToString::to_string);
         let is_list =
             is_called(&command, "ls") || about.starts_with("List ") || flag(&command, "no-headers").is_some();
         // Helm parses the `-o` of `skep chart`.

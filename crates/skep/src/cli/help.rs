@@ -121,7 +121,7 @@ pub(super) fn by_group(command: &clap::Command) -> String {
         }
         writeln!(text, "{title}:").expect("a string takes all text");
         for sub in present {
-            let about = sub.get_about().map(ToString::to_string).unwrap_or_default();
+            let about = sub.get_about().map_or_default(ToString::to_string);
             writeln!(text, "  {:<14} {about}", sub.get_name()).expect("a string takes all text");
         }
         text.push('\n');

@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeSet,
     io::{BufRead, BufReader},
-    path::{Path, PathBuf},
+    path::Path,
     process::{Child, Command, Stdio},
     time::Duration,
 };
@@ -14,15 +14,16 @@ use super::{directory, has, open};
 
 /// The example `writer`, which is built with these tests.
 fn writer(dir: &Path, prefix: &str) -> Child {
-    let mut path: PathBuf = std::env::current_exe().unwrap();
-    path.pop();
-    path.pop();
-    path.push("examples/writer");
-    Command::new(&path)
+    let test = std::env::current_exe().unwrap();
+    let mut paths = test
+        .ancestors()
+        .map(|directory| directory.join("examples/writer"));
+    let path = paths.find(|path| path.is_file());
+    Command::new(path.expect("`./dev test` builds the example"))
         .args([dir.as_os_str(), prefix.as_ref()])
         .stdout(Stdio::piped())
         .spawn()
-        .unwrap_or_else(|error| panic!("{}: {error}; `./dev test` builds it", path.display()))
+        .unwrap()
 }
 
 /// Kills the writer after it has reported `count` writes; returns all reported writes.

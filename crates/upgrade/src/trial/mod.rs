@@ -172,7 +172,7 @@ async fn observe(host: &Host, feature: Feature, observations: &Observations) {
         let works = finding == Finding::Works;
         let observation = Observation {
             finding,
-            failing_for: first_failure.map(|first| first.elapsed()).unwrap_or_default(),
+            failing_for: first_failure.map_or_default(|first| first.elapsed()),
         };
         observations.locked().insert(feature, observation);
         if works {

@@ -56,8 +56,7 @@ impl Supervisor {
             .borrow()
             .values()
             .min()
-            .map(Instant::elapsed)
-            .unwrap_or_default()
+            .map_or_default(Instant::elapsed)
     }
 
     async fn wait_for_abort(&self) -> String {

@@ -243,8 +243,7 @@ impl World {
             request: step.request,
             observed: self
                 .nodes
-                .map(|_| nodes::observation(node, device.disk))
-                .unwrap_or_default(),
+                .map_or_default(|_| nodes::observation(node, device.disk)),
         };
         let is_newer = agent
             .record

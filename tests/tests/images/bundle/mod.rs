@@ -1,7 +1,5 @@
 //! Bundles and charts: from the machine that creates them to clusters without a route outside.
 
-#![expect(clippy::unwrap_used, reason = "tests")]
-
 mod air_gap;
 mod applications;
 mod authors;

@@ -1,7 +1,5 @@
 //! Helm, client libraries and an operator, unchanged, against real clusters.
 
-#![expect(clippy::unwrap_used, reason = "tests")]
-
 mod helm;
 mod libraries;
 mod operator;

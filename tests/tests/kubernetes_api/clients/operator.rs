@@ -10,8 +10,7 @@ use skep_tests::{
 use super::WITHIN;
 
 fn start_operator(name: &str, kubeconfig: &Path) -> Background {
-    let test = std::env::current_exe().unwrap();
-    let program = test.parent().unwrap().with_file_name("skep-test-operator");
+    let program = skep_tests::built_program("skep-test-operator");
     Background(Tool::at(program, kubeconfig).command(&[name]).spawn().unwrap())
 }
 

@@ -1,5 +1,4 @@
 //! The write path as `skep` and the real kubectl see it: server-side apply, subresources and admission webhooks.
-#![expect(clippy::unwrap_used, reason = "tests say what they expect by unwrapping it")]
 
 mod apply;
 mod controllers;

@@ -1,5 +1,4 @@
 //! The servers behind the routes of the stories: Debian's nginx at the switch, which answers with its name and the request.
-#![expect(clippy::unwrap_used, reason = "a helper that cannot go on fails the test")]
 
 use std::{
     fs::{self, File},

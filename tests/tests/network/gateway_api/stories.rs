@@ -1,5 +1,4 @@
 //! Runs `stories.txt`, whose head explains its lines: on skep, and for a second opinion on Traefik.
-#![expect(clippy::unwrap_used, reason = "a helper that cannot go on fails the test")]
 
 use std::{
     fs,

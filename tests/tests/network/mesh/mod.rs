@@ -1,7 +1,5 @@
 //! Mutual TLS between the pods of two machines, from the label's introduction to its removal.
 
-#![expect(clippy::unwrap_used, reason = "a test that fails says where")]
-
 mod identities;
 mod restarts;
 mod routes;

@@ -1,5 +1,4 @@
 //! Two nodes on a plant's network, which has dnsmasq for DHCP and DNS: second interfaces, and the cluster's DNS configuration.
-#![expect(clippy::unwrap_used, reason = "a test that fails says where")]
 
 mod dhcp;
 mod fixed;

@@ -1,5 +1,4 @@
 //! Usage of real containers: in skep's commands, in kubectl, in Prometheus, and on every server.
-#![expect(clippy::unwrap_used, reason = "in a test, what must work is unwrapped")]
 
 mod commands;
 mod prometheus;

@@ -1,5 +1,4 @@
 //! Authentication and authorization, through gRPC (`skep`) and REST (`kubectl`). Servers, users and the identity provider are the test's own.
-#![expect(clippy::unwrap_used, reason = "in a test, what must work is unwrapped")]
 
 mod audit;
 mod clock;

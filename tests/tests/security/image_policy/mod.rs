@@ -1,5 +1,4 @@
 //! Image policies on real servers and agents, with Debian's registry and signatures by cosign.
-#![expect(clippy::unwrap_used, reason = "in a test, what must work is unwrapped")]
 
 mod admission;
 mod node;

@@ -1,5 +1,4 @@
 //! The Pod Security Standards, the claims of pods and images, and runtime alerts, on a real engine.
-#![expect(clippy::unwrap_used, reason = "in a test, what must work is unwrapped")]
 
 mod alerts;
 mod claims;

@@ -1,5 +1,4 @@
 //! Authorize, then spend: what a request costs the server, and how namespaces share it. Servers and clients are the test's own.
-#![expect(clippy::unwrap_used, reason = "in a test, what must work is unwrapped")]
 
 mod bodies;
 mod client;

@@ -1,7 +1,5 @@
 //! Autoscaling with real load, engines and hook programs.
 
-#![expect(clippy::unwrap_used, reason = "a test that fails says where")]
-
 mod machines;
 mod pods;
 

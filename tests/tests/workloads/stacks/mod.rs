@@ -1,5 +1,4 @@
 //! Stacks from Compose files on a real engine.
-#![expect(clippy::unwrap_used, reason = "tests say what they expect by unwrapping it")]
 
 mod beside;
 mod beside_help;

@@ -1,5 +1,4 @@
 //! Persistent volumes on real engines: the manual's examples on one machine, and a database on three.
-#![expect(clippy::unwrap_used, reason = "tests say what they expect by unwrapping it")]
 
 mod backups;
 mod block;

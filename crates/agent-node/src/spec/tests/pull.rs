@@ -24,8 +24,7 @@ fn first_login(secrets: &[Arc<Secret>], image: &str) -> String {
     let found = pull_credentials(secrets, image);
     found
         .first()
-        .map(|found| format!("{}@{}", found.username, found.server))
-        .unwrap_or_default()
+        .map_or_default(|found| format!("{}@{}", found.username, found.server))
 }
 
 #[test]

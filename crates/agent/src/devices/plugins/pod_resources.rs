@@ -40,10 +40,8 @@ impl Plugins {
     fn describe_pod(&self, pod: &Pod) -> PodResources {
         let held = self.devices.held(&pod.metadata.uid).unwrap_or_default();
         let describe = |container: &Container| {
-            let Allocatable { devices, cpus } = held
-                .of(&container.name)
-                .map(|ids| self.describe(ids))
-                .unwrap_or_default();
+            let Allocatable { devices, cpus } =
+                held.of(&container.name).map_or_default(|ids| self.describe(ids));
             ContainerResources {
                 name: container.name.clone(),
                 devices,

@@ -48,9 +48,7 @@ impl NetworkManager {
             (self.ipv6.made_for, self.ipv6.obstacle) = (Some(wanted), obstacle);
         }
         let prefix = wanted.filter(|_| self.ipv6.obstacle.is_none());
-        let primary = prefix
-            .map(|_| network.planner().facts().primary())
-            .unwrap_or_default();
+        let primary = prefix.map_or_default(|_| network.planner().facts().primary());
         if network.planner().ipv6() != prefix || self.ipv6.primary != primary {
             self.ipv6.primary = primary;
             network.change().set_ipv6(prefix);

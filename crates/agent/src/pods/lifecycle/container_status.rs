@@ -29,9 +29,7 @@ pub(super) fn container_status(
 ) -> ContainerStatus {
     let devices = observed.devices.as_ref();
     ContainerStatus {
-        allocated_resources_status: devices
-            .map(|devices| devices.status(&container.name))
-            .unwrap_or_default(),
+        allocated_resources_status: devices.map_or_default(|devices| devices.status(&container.name)),
         allocated_resources: container.resources.requests.clone(),
         resources: resize::actual(observed, container).map(Box::new),
         volume_mounts: container.volume_mounts.iter().map(mount_status).collect(),
@@ -219,14 +217,12 @@ fn without_run(
     ContainerStatus {
         name: container.name.clone(),
         state: waiting(why),
-        last_state: known.map(last_of).unwrap_or_default(),
+        last_state: known.map_or_default(last_of),
         ready: false,
         restart_count: known.map_or(0, |status| status.restart_count),
         image: container.image.clone(),
         image_id: String::new(),
-        container_id: known
-            .map(|status| status.container_id.clone())
-            .unwrap_or_default(),
+        container_id: known.map_or_default(|status| status.container_id.clone()),
         started: Some(false),
         ..ContainerStatus::default()
     }

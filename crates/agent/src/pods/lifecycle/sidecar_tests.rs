@@ -90,9 +90,7 @@ fn those_after_a_sidecar_wait_until_it_has_started_and_the_pod_is_ready_with_it(
     let unready = |story: &Story| {
         let conditions = &story.observed.status.conditions;
         let ready = conditions.iter().find(|condition| condition.r#type == "Ready");
-        ready
-            .map(|condition| condition.message.clone())
-            .unwrap_or_default()
+        ready.map_or_default(|condition| condition.message.clone())
     };
     assert_eq!(unready(&story), "containers with unready status: [proxy]");
     story.observed.probes.insert(id, probe_result(true, true));

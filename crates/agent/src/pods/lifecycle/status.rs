@@ -46,7 +46,7 @@ pub(super) fn status(
         return summary;
     }
     let (host_ips, pod_ips) = addresses(desired, observed);
-    let first = |all: &[PodIp]| all.first().map(|one| one.ip.clone()).unwrap_or_default();
+    let first = |all: &[PodIp]| all.first().map_or_default(|one| one.ip.clone());
     PodStatus {
         conditions: conditions::conditions(desired, observed, phase, (&runs_to_end, &sidecars), &apps, now),
         host_ip: first(&host_ips),
@@ -59,8 +59,7 @@ pub(super) fn status(
         allocated_resources: observed
             .resources
             .as_ref()
-            .map(|_| desired.pod.requests())
-            .unwrap_or_default(),
+            .map_or_default(|_| desired.pod.requests()),
         resources: observed.resources.clone(),
         ..summary
     }

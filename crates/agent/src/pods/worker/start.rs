@@ -49,9 +49,7 @@ pub(super) async fn container(job: &Job, name: &str, attempt: u32, crashes: u32)
         attempt,
         joined: matches!(spec.network, NetworkMode::Host | NetworkMode::Container(_)),
         hash: hash(&spec),
-        image: container
-            .map(|container| container.image.clone())
-            .unwrap_or_default(),
+        image: container.map_or_default(|container| container.image.clone()),
         resources: container.map(|container| container.resources.clone()),
         ..Run::labelled(&spec.labels)
     };
@@ -278,11 +276,7 @@ async fn start_with_retries(job: &Job, id: &str) -> Result<(), RuntimeError> {
 /// the container is made anew, since what it was made for (a network, a holder) may be another one by then.
 async fn started(job: &Job, name: &str, mut run: Run, result: Result<(), RuntimeError>) -> ActionResult {
     let now = clock::now();
-    run.image_id = job
-        .images
-        .get(name)
-        .map(|info| info.id.clone())
-        .unwrap_or_default();
+    run.image_id = job.images.get(name).map_or_default(|info| info.id.clone());
     match result {
         Ok(()) => {
             if name != HOLDER {

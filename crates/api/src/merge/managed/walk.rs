@@ -38,7 +38,7 @@ fn changed_part(
         return FieldSet::new(true, []);
     }
     let old = old.filter(|old| at.is_granular(old));
-    let before = old.map(|old| at.parts(old)).unwrap_or_default();
+    let before = old.map_or_default(|old| at.parts(old));
     let after = at.parts(new);
     let counts = members == Members::All || is_item || (after.is_empty() && new.is_object());
     let children = after.into_iter().map(|(step, (part, below))| {

@@ -59,11 +59,7 @@ fn default_path() -> Option<PathBuf> {
 }
 
 fn is_same_cluster(one: &ClusterEntry, other: &ClusterEntry) -> bool {
-    let hashes = |cluster| {
-        authorities(cluster)
-            .map(|bundle| Vec::from_iter(bundle.hashes()))
-            .unwrap_or_default()
-    };
+    let hashes = |cluster| authorities(cluster).map_or_default(|bundle| Vec::from_iter(bundle.hashes()));
     (one.socket().is_some() && one.socket() == other.socket())
         || hashes(one).iter().any(|hash| hashes(other).contains(hash))
 }

@@ -2,7 +2,7 @@
 
 pub(super) mod transfer;
 
-use std::{process::ExitCode, time::Duration};
+use std::time::Duration;
 
 use anyhow::bail;
 use clap::Args;
@@ -71,7 +71,7 @@ struct Remote<'a> {
 ///
 /// # Errors
 /// If the container does not run, a file cannot be read or written, or the connection breaks.
-pub(crate) async fn run(args: CpArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
+pub(crate) async fn run(args: CpArgs, ctx: &Context) -> anyhow::Result<()> {
     if args.source.is_empty() || args.destination.is_empty() {
         bail!("source and destination must not be empty");
     }
@@ -84,7 +84,7 @@ pub(crate) async fn run(args: CpArgs, ctx: &Context) -> anyhow::Result<ExitCode>
         retries = retries.saturating_sub(1);
         transfer::unless_interrupted(tokio::time::sleep(RETRY_PAUSE)).await?;
     }
-    Ok(ExitCode::SUCCESS)
+    Ok(())
 }
 
 async fn copy(args: &CpArgs, ctx: &Context) -> anyhow::Result<()> {

@@ -68,8 +68,7 @@ pub(super) async fn run(args: &OpenArgs) -> anyhow::Result<ExitCode> {
     let namespace = Channel::open(&args.channel)?
         .site(&args.site)?
         .copy
-        .map(|copy| copy.namespace)
-        .unwrap_or_default();
+        .map_or_default(|copy| copy.namespace);
     let ctx = frame::connect_as(
         &args.site,
         path,

@@ -138,7 +138,7 @@ fn table(rows: &[Row<'_>]) -> String {
     ]);
     let mut notes = Vec::new();
     for row in rows {
-        let [servers, nodes, workloads] = row.health.as_ref().map(ClusterHealth::cells).unwrap_or_default();
+        let [servers, nodes, workloads] = row.health.as_ref().map_or_default(ClusterHealth::cells);
         let labels: Vec<_> = row
             .labels
             .iter()
@@ -171,8 +171,7 @@ impl ClusterHealth {
         [
             self.store
                 .as_ref()
-                .map(|store| ratio(&[&store.servers]))
-                .unwrap_or_default(),
+                .map_or_default(|store| ratio(&[&store.servers])),
             ratio(&[&self.node_health]),
             ratio(&[&self.deployments, &self.stateful_sets, &self.daemon_sets]),
         ]

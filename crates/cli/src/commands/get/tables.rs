@@ -108,7 +108,7 @@ async fn named(args: &GetArgs, part: &Part, ctx: &Context) -> anyhow::Result<(Ta
 
 /// The document of a row, as far as it is included.
 fn whole(row: &TableRow) -> Value {
-    let metadata = row.metadata.clone().map(value_from_struct).unwrap_or_default();
+    let metadata = row.metadata.clone().map_or_default(value_from_struct);
     serde_json::json!({ "metadata": metadata })
 }
 

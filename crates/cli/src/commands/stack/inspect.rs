@@ -39,7 +39,7 @@ pub(super) async fn top(names: &Names, at: &Locator, ctx: &Context) -> anyhow::R
             });
         }
     }
-    output::write(&table.map(|table| table.render()).unwrap_or_default())
+    output::write(&table.map_or_default(|table| table.render()))
 }
 
 pub(super) async fn port(args: &PortArgs, at: &Locator, ctx: &Context) -> anyhow::Result<()> {

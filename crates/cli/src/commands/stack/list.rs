@@ -190,8 +190,7 @@ fn pod_row(service: &status::Service, pod: &Item, newer: Option<&str>) -> Option
         spec.containers
             .iter()
             .find(|container| container.name == service.name())
-            .map(|container| container.image.clone())
-            .unwrap_or_default(),
+            .map_or_default(|container| container.image.clone()),
         spec.node_name.clone(),
         restarts.to_string(),
         duration::human(now.since(created)),

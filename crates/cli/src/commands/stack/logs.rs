@@ -89,7 +89,7 @@ impl LogsArgs {
                 let previous = status.last_state.terminated.as_ref();
                 Some(Run {
                     id: status.container_id.clone(),
-                    previous_id: previous.map(|end| end.container_id.clone()).unwrap_or_default(),
+                    previous_id: previous.map_or_default(|end| end.container_id.clone()),
                     has_previous: previous.is_some() && status.restart_count > 0,
                     request: LogsRequest {
                         namespace: target.stack.clone(),

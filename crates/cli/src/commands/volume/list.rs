@@ -84,7 +84,7 @@ pub(super) async fn list(args: &ListArgs, ctx: &Context) -> anyhow::Result<()> {
         status: format!("{:?}", claim.status.phase),
         class: claim.spec.class(),
         storage: Storage::of(claim, volumes.get(&claim.spec.volume_name)),
-        pods: users.get(&claim.key()).map(Vec::as_slice).unwrap_or_default(),
+        pods: users.get(&claim.key()).map_or_default(Vec::as_slice),
         note: claim.waits_for().unwrap_or_default().to_owned(),
     });
     let released = volumes.values().filter_map(Row::released).filter(|row| {
@@ -139,7 +139,7 @@ pub(super) async fn usage(args: &ListArgs, ctx: &Context) -> anyhow::Result<Exit
         entry["freeBytes"] = json!(usage.as_ref().map(|usage| usage.free_bytes));
         entries.push(entry);
         let [size, limit, node] = storage.cells();
-        let [used, share, free] = usage.zip(storage.size).map(amounts).unwrap_or_default();
+        let [used, share, free] = usage.zip(storage.size).map_or_default(amounts);
         table.push([args.name(claim.key()), size, used, share, free, limit, node].map(or_dash));
     }
     match args.output.format {

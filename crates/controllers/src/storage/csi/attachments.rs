@@ -59,7 +59,7 @@ impl Controller for AttachmentController {
                     out_of_service::is_declared(node),
                 )
             };
-            let matters = before.map(facts).unwrap_or_default() != after.map(facts).unwrap_or_default();
+            let matters = before.map_or_default(facts) != after.map_or_default(facts);
             Vec::from_iter(matters.then(|| event.key.name.clone()))
         } else {
             match event.kind {
@@ -67,9 +67,7 @@ impl Controller for AttachmentController {
                 Kind::PersistentVolume => users(state, &event.key.name),
                 Kind::PersistentVolumeClaim => {
                     let volume = state.get(&event.key).and_then(|claim| state.volume_of(claim));
-                    volume
-                        .map(|volume| users(state, &volume.metadata.name))
-                        .unwrap_or_default()
+                    volume.map_or_default(|volume| users(state, &volume.metadata.name))
                 }
                 Kind::VolumeAttachment => {
                     let versions = event

@@ -72,7 +72,7 @@ impl Controller for CsiNodeController {
             }
         }
         annotate(&mut labelled, &drivers);
-        let mut metadata = stored.map(|one| one.meta().clone()).unwrap_or_default();
+        let mut metadata = stored.map_or_default(|one| one.meta().clone());
         own(&mut metadata, node);
         let entries = Vec::from_iter(drivers.into_values().map(entry));
         let is_current = stored.is_some_and(|one| {

@@ -112,8 +112,7 @@ impl ChartRelease {
         let (objects, records) = match self.last_record(session).await? {
             Some(record) if self.is_deployed(&record) => {
                 let last = Revision::last(session.ctx, &self.namespace, &self.chart.release).await?;
-                last.map(|last| (last.objects, vec![last.record]))
-                    .unwrap_or_default()
+                last.map_or_default(|last| (last.objects, vec![last.record]))
             }
             record => (self.preview(session, record.is_some()).await?, Vec::new()),
         };
@@ -137,7 +136,7 @@ impl ChartRelease {
 
     async fn applied(&self, session: &Session<'_>) -> anyhow::Result<Vec<Value>> {
         let last = Revision::last(session.ctx, &self.namespace, &self.chart.release).await?;
-        Ok(last.map(|last| last.objects).unwrap_or_default())
+        Ok(last.map_or_default(|last| last.objects))
     }
 
     pub(super) fn title(&self) -> String {

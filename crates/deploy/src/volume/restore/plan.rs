@@ -168,8 +168,7 @@ impl<'a> Plan<'a> {
             }
             let location = step
                 .volume()
-                .map(|_| format!(" on node {}", step.node))
-                .unwrap_or_default();
+                .map_or_default(|_| format!(" on node {}", step.node));
             let pods = match (step.action.stops_pods(), restore.options.is_for_stack) {
                 (false, _) => "",
                 (true, true) => "; its services restart",

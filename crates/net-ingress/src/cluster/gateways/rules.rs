@@ -97,9 +97,7 @@ impl<'a> RuleBuilder<'a> {
         policies: &'a mut Policies,
         gateways: &'a BTreeMap<ObjectKey, (GatewayPlan, Ports)>,
     ) -> Self {
-        let counters = old
-            .map(|old| Arc::clone(&old.reporter.counters))
-            .unwrap_or_default();
+        let counters = old.map_or_default(|old| Arc::clone(&old.reporter.counters));
         Self {
             name,
             counters,
@@ -175,7 +173,7 @@ impl<'a> RuleBuilder<'a> {
             Ok(tls) => tls,
             Err(why) => return self.closed(&why),
         };
-        options.retries = rule.map(Retries::of_rule).unwrap_or_default();
+        options.retries = rule.map_or_default(Retries::of_rule);
         options.protocol = (self.name.kind == GatewayKind::GrpcRoute).then_some(Protocol::Http2);
         let port = ServiceBackendPort {
             number: target.port.into(),

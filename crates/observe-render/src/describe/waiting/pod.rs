@@ -66,8 +66,7 @@ fn ending(pod: &Pod, now: Time) -> String {
     let left = pod
         .metadata
         .deletion_timestamp
-        .map(|until| until.since(now))
-        .unwrap_or_default();
+        .map_or_default(|until| until.since(now));
     match left.as_secs() {
         0 => "its containers to be killed: their grace period is over".to_owned(),
         _ => format!(
@@ -279,8 +278,7 @@ impl View<'_> {
     fn end(&self, end: &ContainerStateTerminated) -> String {
         let ago = end
             .finished_at
-            .map(|at| format!(" {} ago", age(self.now, Some(at))))
-            .unwrap_or_default();
+            .map_or_default(|at| format!(" {} ago", age(self.now, Some(at))));
         let reason = if end.reason.is_empty() {
             String::new()
         } else {
@@ -291,8 +289,7 @@ impl View<'_> {
             .trim()
             .lines()
             .last()
-            .map(|line| format!(": {line}"))
-            .unwrap_or_default();
+            .map_or_default(|line| format!(": {line}"));
         format!(
             "its last run ended{ago} with exit code {}{reason}{words}",
             end.exit_code

@@ -40,10 +40,7 @@ pub(crate) fn deployment(state: &State, deployment: &Deployment, now: Time) -> V
     }
     waits.extend(failures(&status.conditions));
     let new = lookup::replica_sets(state, deployment).0;
-    waits.extend(
-        new.map(|new| pods(state, &new.metadata, new.spec.min_ready_seconds, now))
-            .unwrap_or_default(),
-    );
+    waits.extend(new.map_or_default(|new| pods(state, &new.metadata, new.spec.min_ready_seconds, now)));
     if let Some(step) = step(status.rollout.as_ref()).filter(|_| !spec.paused) {
         waits.push(step);
         return waits;

@@ -115,7 +115,7 @@ impl Cloudflare {
     }
 
     async fn call(&self, method: Method, path: &str, body: Option<Value>) -> Result<Value, DnsError> {
-        let body = Bytes::from(body.as_ref().map(Value::to_string).unwrap_or_default());
+        let body = Bytes::from(body.as_ref().map_or_default(Value::to_string));
         let request = Request::builder()
             .method(method)
             .uri(format!("{}/{path}", self.url))

@@ -224,6 +224,5 @@ fn take(slots: &Slots, holder: Holder) -> Result<Slot, ApiError> {
 fn parameter(request: &Parts, name: &str) -> String {
     form_urlencoded::parse(request.uri.query().unwrap_or_default().as_bytes())
         .find(|(key, _)| key == name)
-        .map(|(_, value)| value.into_owned())
-        .unwrap_or_default()
+        .map_or_default(|(_, value)| value.into_owned())
 }

@@ -90,8 +90,7 @@ impl Cluster for PoolCluster {
     async fn write(&self, pool: NodePool) -> Result<bool, ProviderError> {
         let known = self
             .find(&self.autoscaling.replica.view())
-            .map(|pool| pool.status.backoffs.clone())
-            .unwrap_or_default();
+            .map_or_default(|pool| pool.status.backoffs.clone());
         let mut events = Vec::new();
         for backoff in pool
             .status

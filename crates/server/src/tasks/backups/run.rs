@@ -163,8 +163,7 @@ impl<'a> Run<'a> {
             .schedule
             .metadata
             .creation_timestamp
-            .map(Label::name_at)
-            .unwrap_or_default();
+            .map_or_default(Label::name_at);
         let is_only_cluster = |found: &&Backup| good().all(|one| one.label.cluster == found.label.cluster);
         good()
             .rfind(|one| one.label.cluster == self.label.cluster)

@@ -23,10 +23,7 @@ pub(super) fn check<'b>(
         cluster: &label.cluster,
         schedule: &label.schedule,
         uid: &metadata.uid,
-        created: &metadata
-            .creation_timestamp
-            .map(Label::name_at)
-            .unwrap_or_default(),
+        created: &metadata.creation_timestamp.map_or_default(Label::name_at),
         last_good: status.last_success.as_ref().map_or("", |last| &last.backup),
     };
     let Some(foreign) = writer.foreign(backups).map(|backup| &backup.label) else {

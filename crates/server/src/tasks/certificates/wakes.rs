@@ -145,7 +145,7 @@ impl Woken {
     }
 
     fn wake_certificates(&mut self, state: &State, kind: Kind, issuer: &ObjectKey, is_changed: bool) {
-        let namespace = Some(issuer.namespace.as_str()).filter(|_| kind == Kind::Issuer);
+        let namespace = (kind == Kind::Issuer).then_some(issuer.namespace.as_str());
         let certificates = state.list::<Certificate>(namespace);
         let is_of = |certificate: &&Certificate| {
             let reference = &certificate.spec.issuer_ref;

@@ -84,9 +84,7 @@ fn publish(upgrader: &Upgrader, upgrade: Option<&Upgrade>, orders: &watch::Sende
 }
 
 pub(crate) fn order_for(upgrade: Option<&Upgrade>, id: &str) -> UpgradeOrder {
-    upgrade
-        .map(|upgrade| skep_upgrade::order(upgrade, id))
-        .unwrap_or_default()
+    upgrade.map_or_default(|upgrade| skep_upgrade::order(upgrade, id))
 }
 
 fn find(state: &State) -> Option<&Upgrade> {

@@ -162,7 +162,7 @@ fn shown(answer: LocalPodsResponse, now: Time) -> String {
                 ""
             };
             let why = Some(answer.cut_off_why).filter(|why| !why.is_empty());
-            let why = why.map(|why| format!("\n  {why}")).unwrap_or_default();
+            let why = why.map_or_default(|why| format!("\n  {why}"));
             format!("cut off from every server for {since}{source}{why}")
         }
     };

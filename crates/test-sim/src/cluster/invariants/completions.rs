@@ -22,7 +22,7 @@ pub(in crate::cluster) fn check_job(before: &Objects<Job>, job: &Job) {
         Ok(now.len()),
         "job {name} miscounts {now:?}"
     );
-    let before = before.get(&job.metadata.uid).map(indexes).unwrap_or_default();
+    let before = before.get(&job.metadata.uid).map_or_default(indexes);
     assert!(
         now.is_superset(&before),
         "job {name} has forgotten some of {before:?}"

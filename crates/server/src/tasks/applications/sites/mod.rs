@@ -167,10 +167,7 @@ impl Sites {
     /// Ends the errands of an application that no longer follows a channel here, and deletes their files.
     async fn forget(&self, key: &ObjectKey) {
         let site = self.all.locked().remove(key);
-        for directory in site
-            .map(|site| site.notes.locked().directories.clone())
-            .unwrap_or_default()
-        {
+        for directory in site.map_or_default(|site| site.notes.locked().directories.clone()) {
             tokio::fs::remove_dir_all(directory).await.ok();
         }
     }

@@ -103,8 +103,7 @@ fn report(replica: &Replica, state: &State, app: &Application, notes: &Notes) ->
         .status
         .source
         .as_ref()
-        .map(|pulled| pulled.revision.clone())
-        .unwrap_or_default();
+        .map_or_default(|pulled| pulled.revision.clone());
     let (revision, rejection) = notes
         .pulling
         .failing
