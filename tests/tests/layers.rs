@@ -92,7 +92,7 @@ const IMPURE_WORDS: [&str; 9] = [
     "Instant::now",
     "SystemTime::now",
     "Timestamp::now",
-    "Zoned::now",
+    "ZonedDateTime::now",
     "async fn",
     "std::fs",
     "std::net::Tcp",

@@ -126,7 +126,9 @@ impl Etcd {
         let mut roots = RootCertStore::empty();
         roots.add(certificate("ca.pem")).expect("a CA");
         let key = PrivateKeyDer::from_pem_slice(&read("member.key")).expect("a key");
-        let mut config = ClientConfig::builder()
+        let mut config = ClientConfig::builder_with_provider(skep_http::crypto_provider())
+            .with_safe_default_protocol_versions()
+            .expect("the provider knows them")
             .with_root_certificates(roots)
             .with_client_auth_cert(vec![certificate("member.pem")], key)
             .expect("key and certificate fit");

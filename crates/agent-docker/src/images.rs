@@ -7,7 +7,8 @@ use bollard::{
     auth::DockerCredentials,
     models::{HealthConfig, ImageInspect, ImageSummary},
     query_parameters::{
-        CreateImageOptionsBuilder, ListImagesOptions, RemoveImageOptions, TagImageOptionsBuilder,
+        CreateImageOptionsBuilder, InspectImageOptions, ListImagesOptions, RemoveImageOptions,
+        TagImageOptionsBuilder,
     },
 };
 use futures::TryStreamExt;
@@ -48,7 +49,7 @@ fn for_engine(credentials: &Credentials) -> DockerCredentials {
 }
 
 pub(super) async fn find(client: &Client, image: &str) -> Result<Option<ImageInfo>, RuntimeError> {
-    match client.inspect_image(image).await {
+    match client.inspect_image(image, None::<InspectImageOptions>).await {
         Ok(found) => Ok(Some(from_inspect(found))),
         Err(failure) if error::is_not_found(&failure) => Ok(None),
         Err(failure) => Err(error::from(failure)),

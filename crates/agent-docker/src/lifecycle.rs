@@ -39,7 +39,7 @@ pub(super) async fn start(client: &Client, id: &str) -> Result<(), RuntimeError>
     let mut tries = 1;
     loop {
         match client.start_container(id, None::<StartContainerOptions>).await {
-            Ok(()) => return Ok(()),
+            Ok(_) => return Ok(()),
             Err(failure) if tries < SHIM_TRIES && error::is_shim_gone(&failure) => tries += 1,
             Err(failure) => return Err(explain(client, id, error::from(failure)).await),
         }
@@ -69,7 +69,7 @@ pub(super) async fn stop(client: &Client, id: &str, grace: Duration) -> Result<(
     let options = StopContainerOptionsBuilder::new()
         .t(i32::try_from(seconds).unwrap_or(i32::MAX))
         .build();
-    unless_gone(client.stop_container(id, Some(options)).await)
+    unless_gone(client.stop_container(id, Some(options)).await.map(drop))
 }
 
 pub(super) async fn remove(client: &Client, id: &str) -> Result<(), RuntimeError> {

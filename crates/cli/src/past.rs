@@ -2,12 +2,12 @@
 
 use std::{env, fs, time::Duration};
 
-use jiff::{Timestamp, Zoned, civil, tz::TimeZone};
+use jiff::{Timestamp, ZonedDateTime, civil, tz::TimeZone};
 use skep_api::{Time, duration};
 
 /// Parses a flag's value, in the local time zone.
 pub(crate) fn parse(text: &str) -> Result<Time, String> {
-    parse_at(text, &Timestamp::now().to_zoned(local_zone()))
+    parse_at(text, &Timestamp::now().to_zoned_datetime(local_zone()))
 }
 
 /// Parses a duration that has a unit; also whole days, such as `7d`.
@@ -24,7 +24,7 @@ pub(crate) fn local_zone() -> TimeZone {
     named.ok().or_else(from_file).unwrap_or(TimeZone::UTC)
 }
 
-fn parse_at(text: &str, now: &Zoned) -> Result<Time, String> {
+fn parse_at(text: &str, now: &ZonedDateTime) -> Result<Time, String> {
     let time = timestamp(text.trim(), now)
         .ok_or("write a time such as 14:05 or '2026-01-31 14:05', or an age such as 10m")?;
     if time > now.timestamp() {
@@ -36,7 +36,7 @@ fn parse_at(text: &str, now: &Zoned) -> Result<Time, String> {
     Ok(time.into())
 }
 
-fn timestamp(text: &str, now: &Zoned) -> Option<Timestamp> {
+fn timestamp(text: &str, now: &ZonedDateTime) -> Option<Timestamp> {
     if let Ok(age) = parse_age(text.trim_end_matches(" ago")) {
         return now.timestamp().checked_sub(age).ok();
     }

@@ -15,7 +15,6 @@ use tokio_rustls::{
     TlsAcceptor,
     rustls::{
         ServerConfig,
-        crypto::ring,
         pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime, pem::PemObject},
     },
 };
@@ -49,7 +48,7 @@ async fn echo_server() -> SocketAddr {
 async fn tls_server(name: &str) -> (SocketAddr, Trust) {
     let made = rcgen::generate_simple_self_signed([name.to_owned()]).unwrap();
     let key = PrivateKeyDer::try_from(made.signing_key.serialize_der()).unwrap();
-    let config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()));
+    let config = ServerConfig::builder_with_provider(crate::crypto_provider());
     let config = config
         .with_safe_default_protocol_versions()
         .unwrap()
@@ -147,7 +146,7 @@ async fn https_goes_through_the_proxy_which_resolves_the_name() {
     let (proxy, mut seen) = proxy_to(server).await;
     let rules = Matcher::builder()
         .https(format!("http://user:secret@{proxy}"))
-        .build();
+        .build_lossy();
     let url = Uri::from_static("https://vault.test:8200/v1/health");
     let connection = connect_by(
         Proxy::by(&rules, &url),
@@ -173,7 +172,7 @@ fn plain_http_loopback_and_no_proxy_are_direct() {
     let rules = Matcher::builder()
         .all("http://proxy.test:3128")
         .no(".site.test")
-        .build();
+        .build_lossy();
     let is_proxied = |url| Proxy::by(&rules, &Uri::from_static(url)).is_some();
     assert!(is_proxied("https://vault.test"));
     for url in [
@@ -191,7 +190,7 @@ async fn the_host_is_tried_directly_if_the_proxy_fails() {
     let (server, trust) = tls_server("127.0.0.1").await;
     // The proxy answers CONNECT, and then speaks no TLS.
     let (proxy, mut seen) = proxy_to(echo_server().await).await;
-    let rules = Matcher::builder().https(format!("http://{proxy}")).build();
+    let rules = Matcher::builder().https(format!("http://{proxy}")).build_lossy();
     let proxy = Proxy::by(&rules, &Uri::from_static("https://vault.test"));
     let url = format!("https://{server}").parse().unwrap();
     assert!(

@@ -6,7 +6,6 @@ use base64::{Engine, prelude::BASE64_STANDARD};
 use rustls::{
     ServerConfig,
     client::verify_server_name,
-    crypto::ring,
     pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem::PemObject},
     server::{ParsedCertificate, ResolvesServerCert, danger::ClientCertVerifier},
     sign::CertifiedKey,
@@ -46,7 +45,7 @@ fn parse(chain: &[u8], key: &[u8]) -> Result<Arc<CertifiedKey>, String> {
     }
     let key = PrivateKeyDer::from_pem_slice(key)
         .map_err(|error| format!("`tls.key` holds no private key in PEM: {error}"))?;
-    CertifiedKey::from_der(chain, key, &ring::default_provider())
+    CertifiedKey::from_der(chain, key, &skep_http::crypto_provider())
         .map(Arc::new)
         .map_err(|error| match error {
             rustls::Error::General(_) => {
@@ -77,7 +76,7 @@ pub(crate) fn server_config(
     certificates: Arc<dyn ResolvesServerCert>,
     clients: Arc<dyn ClientCertVerifier>,
 ) -> ServerConfig {
-    let mut config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
+    let mut config = ServerConfig::builder_with_provider(skep_http::crypto_provider())
         .with_safe_default_protocol_versions()
         .expect("the provider has suites for all versions")
         .with_client_cert_verifier(clients)
@@ -91,7 +90,8 @@ pub(crate) fn self_signed() -> Arc<CertifiedKey> {
     let made = rcgen::generate_simple_self_signed(vec!["ingress.invalid".to_owned()])
         .expect("the system gives random bytes");
     let key = PrivateKeyDer::try_from(made.signing_key.serialize_der()).expect("it was written as a key");
-    let certificate = CertifiedKey::from_der(vec![made.cert.der().clone()], key, &ring::default_provider());
+    let certificate =
+        CertifiedKey::from_der(vec![made.cert.der().clone()], key, &skep_http::crypto_provider());
     Arc::new(certificate.expect("the key was made for it"))
 }
 

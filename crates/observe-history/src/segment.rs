@@ -37,15 +37,15 @@ pub(crate) struct Replay {
 
 impl Frame {
     pub(crate) fn write(&self, writer: &mut Writer) -> io::Result<()> {
-        let bytes = postcard::to_stdvec(self).map_err(io::Error::other)?;
-        writer.frame(&lz4_flex::compress_prepend_size(&bytes))
+        let bytes = postcard::to_vec(self).map_err(io::Error::other)?;
+        writer.frame(&lz4_flex::block::compress_prepend_size(&bytes))
     }
 
     fn read(reader: &mut Reader) -> io::Result<Option<Self>> {
         let Some(compressed) = reader.frame()? else {
             return Ok(None);
         };
-        let bytes = lz4_flex::decompress_size_prepended(&compressed).map_err(io::Error::other)?;
+        let bytes = lz4_flex::block::decompress_size_prepended(&compressed).map_err(io::Error::other)?;
         postcard::from_bytes(&bytes).map(Some).map_err(io::Error::other)
     }
 }

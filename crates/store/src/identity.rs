@@ -23,11 +23,7 @@ pub(crate) struct StoreIdentity {
 
 impl StoreIdentity {
     pub(crate) fn new(directory: Directory) -> Self {
-        let origin = directory
-            .identity
-            .origin()
-            .map(OnceLock::from)
-            .unwrap_or_default();
+        let origin = directory.identity.origin().map_or_default(OnceLock::from);
         Self {
             mark: directory.identity.mark,
             joins: directory.identity.joins,

@@ -95,7 +95,7 @@ impl Leadership {
 
     fn publish(&self, view: &View, raft: &Raft) {
         let members: Vec<Member> = view.members.iter().map(|(member, _)| member.clone()).collect();
-        // A single server needs no timers.
+        // A single server needs no heartbeats.
         raft.runtime_config().tick(members.len() > 1);
         set(&self.leads, view.leads);
         if set(&self.members, members.clone()) {

@@ -29,14 +29,16 @@ fn main() -> Outcome {
         Ok(pem) => {
             let mut roots = RootCertStore::empty();
             roots.add(CertificateDer::from_pem_slice(pem.as_bytes())?)?;
-            WebPkiClientVerifier::builder(Arc::new(roots))
+            WebPkiClientVerifier::builder_with_provider(Arc::new(roots), skep_http::crypto_provider())
                 .allow_unauthenticated()
                 .build()?
         }
         Err(_) => WebPkiClientVerifier::no_client_auth(),
     };
     let config = Arc::new(
-        ServerConfig::builder()
+        ServerConfig::builder_with_provider(skep_http::crypto_provider())
+            .with_safe_default_protocol_versions()
+            .unwrap()
             .with_client_cert_verifier(clients)
             .with_single_cert(vec![certificate], key)?,
     );

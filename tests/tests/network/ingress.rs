@@ -216,7 +216,7 @@ fn requests_follow_ingress_rules() {
     let mut roots = RootCertStore::empty();
     let der: CertificateDer<'static> = own.cert.der().clone();
     roots.add(der).expect("a certificate");
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = skep_http::crypto_provider();
     let config = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .expect("the provider has suites")

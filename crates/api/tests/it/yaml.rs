@@ -51,6 +51,9 @@ fn lists_are_taken_apart() {
 fn scalars_mean_what_they_mean_in_kubernetes() {
     for (text, value) in [
         ("0644", json!(420)),
+        ("08", json!(8.0)),
+        ("0X1F", json!(31)),
+        ("100000000000000000000", json!(1e20)),
         ("0o644", json!(420)),
         ("0x1F", json!(31)),
         ("12", json!(12)),

@@ -67,7 +67,7 @@ pub(crate) fn shown(value: &Val<'_>) -> Option<String> {
 
 /// Months and days count from 0, except in `getDate`.
 fn part<'a>(name: &str, time: Timestamp, zone: TimeZone) -> Option<Val<'a>> {
-    let local = time.to_zoned(zone);
+    let local = time.to_zoned_datetime(zone);
     Some(Int(match name {
         "getFullYear" => local.year().into(),
         "getMonth" => i64::from(local.month()) - 1,

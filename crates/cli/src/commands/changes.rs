@@ -167,7 +167,7 @@ impl Printer {
     }
 
     fn time(&self, millis: i64) -> String {
-        let time = Timestamp::from(Time::from_millis(millis)).to_zoned(self.zone.clone());
+        let time = Timestamp::from(Time::from_millis(millis)).to_zoned_datetime(self.zone.clone());
         time.strftime("%F %T").to_string()
     }
 }

@@ -7,7 +7,6 @@ use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DistinguishedN
 use rustls::{
     ClientConfig,
     client::ResolvesClientCert,
-    crypto::ring,
     pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem::PemObject},
     sign::{CertifiedKey, SingleCertAndKey},
 };
@@ -48,7 +47,7 @@ fn identity(params: &CertificateParams, authority: &Authority) -> Option<Arc<dyn
     let key = KeyPair::generate().unwrap();
     let chain = vec![params.signed_by(&key, authority).unwrap().der().clone()];
     let key = PrivateKeyDer::try_from(key.serialize_der()).unwrap();
-    let certified = CertifiedKey::from_der(chain, key, &ring::default_provider()).unwrap();
+    let certified = CertifiedKey::from_der(chain, key, &skep_http::crypto_provider()).unwrap();
     Some(Arc::new(SingleCertAndKey::from(certified)))
 }
 
@@ -160,7 +159,7 @@ async fn certificates_of_version_1_are_checked_too() {
     ];
     let proxy = Proxy::start(&objects.concat()).await;
     let answer = async |certificate: &CertificateDer<'static>, key: PrivateKeyDer<'static>| {
-        let key = ring::default_provider()
+        let key = skep_http::crypto_provider()
             .key_provider
             .load_private_key(key)
             .unwrap();

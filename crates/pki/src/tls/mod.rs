@@ -23,7 +23,7 @@ use crate::{Certificate, Credentials, Identity, TrustError, certificate::identit
 /// Installs ring as the process-wide crypto provider of rustls; to be called first in `main`.
 pub fn install_crypto() {
     // A second call fails because the first one has installed the same provider.
-    drop(ring::default_provider().install_default());
+    drop(Arc::unwrap_or_clone(provider()).install_default());
 }
 
 /// Mutual TLS with credentials that can be replaced at run time.
@@ -191,6 +191,10 @@ impl fmt::Debug for Tls {
     }
 }
 
+#[expect(
+    deprecated,
+    reason = "the provider with post-quantum key exchange needs a second C library"
+)]
 pub(crate) fn provider() -> Arc<CryptoProvider> {
     Arc::new(ring::default_provider())
 }
@@ -210,7 +214,7 @@ pub(crate) fn verify_server(
     now: UnixTime,
 ) -> Result<ServerCertVerified, rustls::Error> {
     let parsed = ParsedCertificate::try_from(end_entity)?;
-    let algorithms = ring::default_provider().signature_verification_algorithms;
+    let algorithms = provider().signature_verification_algorithms;
     let now = not_before_its_time(end_entity, now);
     verify_server_cert_signed_by_trust_anchor(&parsed, roots, intermediates, now, algorithms.all)?;
     match identity_of(std::slice::from_ref(end_entity)) {
@@ -238,7 +242,7 @@ macro_rules! signatures {
             certificate: &rustls::pki_types::CertificateDer<'_>,
             signed: &rustls::DigitallySignedStruct,
         ) -> Result<HandshakeSignatureValid, rustls::Error> {
-            let algorithms = rustls::crypto::ring::default_provider().signature_verification_algorithms;
+            let algorithms = $crate::tls::provider().signature_verification_algorithms;
             rustls::crypto::verify_tls12_signature(message, certificate, signed, &algorithms)
         }
 
@@ -248,12 +252,12 @@ macro_rules! signatures {
             certificate: &rustls::pki_types::CertificateDer<'_>,
             signed: &rustls::DigitallySignedStruct,
         ) -> Result<HandshakeSignatureValid, rustls::Error> {
-            let algorithms = rustls::crypto::ring::default_provider().signature_verification_algorithms;
+            let algorithms = $crate::tls::provider().signature_verification_algorithms;
             rustls::crypto::verify_tls13_signature(message, certificate, signed, &algorithms)
         }
 
         fn supported_verify_schemes(&self) -> Vec<rustls::SignatureScheme> {
-            rustls::crypto::ring::default_provider()
+            $crate::tls::provider()
                 .signature_verification_algorithms
                 .supported_schemes()
         }

@@ -108,8 +108,14 @@ fn acceptor(pem: &Path) -> TlsAcceptor {
     fs::write(pem, own.cert.pem() + &own.signing_key.serialize_pem()).unwrap();
     let mut roots = RootCertStore::empty();
     roots.add(own.cert.der().clone()).unwrap();
-    let config = ServerConfig::builder()
-        .with_client_cert_verifier(WebPkiClientVerifier::builder(roots.into()).build().unwrap());
+    let config = ServerConfig::builder_with_provider(skep_http::crypto_provider())
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_client_cert_verifier(
+            WebPkiClientVerifier::builder_with_provider(roots.into(), skep_http::crypto_provider())
+                .build()
+                .unwrap(),
+        );
     Arc::new(
         config
             .with_single_cert(

@@ -305,6 +305,9 @@ fn change_error(error: RaftError<Types, ClientWriteError<Types>>) -> MembershipE
             ChangeMembershipError::LearnerNotFound(error) => MembershipError::Unknown { id: error.node_id },
             ChangeMembershipError::EmptyMembership(_)
             | ChangeMembershipError::UnsupportedMembershipTransition(_)
+            | ChangeMembershipError::UnprovenReadWriteIntersection(_)
+            | ChangeMembershipError::WriteVoterWithoutReceiveLogs(_)
+            | ChangeMembershipError::UserDefined(_)
             | ChangeMembershipError::NodeMetadataChanged(_) => MembershipError::InProgress,
         },
         RaftError::APIError(_) => MembershipError::NoLeader,

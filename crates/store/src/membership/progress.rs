@@ -22,7 +22,7 @@ impl Inner {
         let end = metrics.last_log_index.map_or(0, |index| index + 1);
         let lag = |id: u64| {
             if id == me {
-                return Some(0).filter(|_| view.leads);
+                return view.leads.then_some(0);
             }
             let lag = end.saturating_sub(matched(&metrics, id)?);
             is_reached(&self.peers, &metrics, id).then_some(lag)

@@ -109,6 +109,14 @@ impl openraft::Instant for PacedInstant {
         PACE.try_with(|pace| pace.now())
             .unwrap_or_else(|_| Self(Instant::now()))
     }
+
+    fn checked_add(&self, duration: Duration) -> Option<Self> {
+        self.0.checked_add(duration).map(Self)
+    }
+
+    fn checked_sub(&self, duration: Duration) -> Option<Self> {
+        self.0.checked_sub(duration).map(Self)
+    }
 }
 
 impl Add<Duration> for PacedInstant {

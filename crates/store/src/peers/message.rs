@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
-    VoteResponse,
+    AppendEntriesRequest, AppendError, AppendResult, TransferLeaderRequest, TransferLeaderResponse,
+    VoteRequest, VoteResponse,
 };
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
@@ -13,7 +13,7 @@ use crate::{
     Member, MemberStatus, MembershipError, ProposeError, ReadError,
     directory::Origin,
     identity::StoreIdentity,
-    raft::{Types, Vote},
+    raft::{LogId, Types, Vote},
 };
 
 /// The protocol version, the first byte of every message. Servers with another version are refused with an explanation.
@@ -23,8 +23,8 @@ const VERSION: u8 = 4;
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum Request {
     Append(AppendEntriesRequest<Types>),
-    Vote(VoteRequest<Types>),
-    PreVote(VoteRequest<Types>),
+    Vote(Candidacy),
+    PreVote(Candidacy),
     TransferLeader(TransferLeaderRequest<Types>),
     Snapshot(Chunk),
     /// A JSON list of entries, for the leader.
@@ -37,6 +37,37 @@ pub(crate) enum Request {
     Who,
     /// States the sender's present address, and asks for those of the others. Older versions refuse this request.
     Greet(Member),
+}
+
+/// A request for a vote.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Candidacy {
+    vote: Vote,
+    pub(crate) last_log_id: Option<LogId>,
+    /// True if the leader of the term before has asked the candidate to take over.
+    is_transfer: bool,
+}
+
+impl From<VoteRequest<Types>> for Candidacy {
+    fn from(request: VoteRequest<Types>) -> Self {
+        Self {
+            vote: request.vote,
+            last_log_id: request.last_log_id,
+            is_transfer: request.leadership_transfer_from.is_some(),
+        }
+    }
+}
+
+impl Candidacy {
+    /// The request for a server with this vote. A term has one leader, so the term tells whether that server's has handed over.
+    pub(crate) fn into_request(self, own: Vote) -> VoteRequest<Types> {
+        let is_next_term = own.leader_id.term.checked_add(1) == Some(self.vote.leader_id.term);
+        VoteRequest {
+            vote: self.vote,
+            last_log_id: self.last_log_id,
+            leadership_transfer_from: (self.is_transfer && is_next_term).then_some(own),
+        }
+    }
 }
 
 /// A chunk of a snapshot file.
@@ -67,7 +98,7 @@ pub(crate) enum Manage {
 /// The answer to a [`Request`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum Reply {
-    Append(AppendEntriesResponse<Types>),
+    Append(AppendReply),
     Vote(VoteResponse<Types>),
     TransferLeader(TransferLeaderResponse<Types>),
     Snapshot(ChunkReply),
@@ -81,6 +112,41 @@ pub(crate) enum Reply {
     Who(Member),
     /// The answering server, and the addresses at which it reaches the others.
     Greet(Member, Vec<String>),
+}
+
+/// The answer to entries of the log.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum AppendReply {
+    Accepted,
+    AcceptedUpTo(Option<LogId>),
+    /// The follower lacks the entry that comes before them.
+    Conflict,
+    HigherVote(Vote),
+}
+
+impl AppendReply {
+    /// The answer to a request whose entries end with `last`.
+    pub(crate) fn new(result: &AppendResult<Types>, last: Option<LogId>) -> Self {
+        match *result {
+            Ok(accepted) if accepted == last => Self::Accepted,
+            Ok(accepted) => Self::AcceptedUpTo(accepted),
+            Err(AppendError::Conflict { .. }) => Self::Conflict,
+            Err(AppendError::HigherVote(vote)) => Self::HigherVote(vote),
+        }
+    }
+
+    /// The result of a request whose entries follow `prev` and end with `last`. `None` for a conflict with the start of the log.
+    pub(crate) fn into_result(self, prev: Option<LogId>, last: Option<LogId>) -> Option<AppendResult<Types>> {
+        Some(match self {
+            Self::Accepted => Ok(last),
+            Self::AcceptedUpTo(accepted) => Ok(accepted),
+            Self::Conflict => Err(AppendError::Conflict {
+                log_id: prev?,
+                hint: None,
+            }),
+            Self::HigherVote(vote) => Err(AppendError::HigherVote(vote)),
+        })
+    }
 }
 
 /// The answer to a chunk of a snapshot.
@@ -118,7 +184,7 @@ impl Envelope {
 
 /// Encodes a message.
 pub(crate) fn encode(envelope: &Envelope, body: &impl Serialize) -> Bytes {
-    let bytes = postcard::to_stdvec(&(envelope, body)).expect("messages hold nothing that cannot be written");
+    let bytes = postcard::to_vec(&(envelope, body)).expect("messages hold nothing that cannot be written");
     bytes.into()
 }
 
@@ -234,6 +300,55 @@ mod tests {
         assert_eq!(members(decode(&sent)), [status(None)], "as that release reads it");
         assert_eq!(members(decode_reply(released)), [status(None)]);
         assert_eq!(members(decode_reply(&sent)), [stalled]);
+    }
+
+    #[test]
+    fn votes_and_appends_keep_the_bytes_of_release_1_0_0() {
+        let body = |bytes: Bytes| bytes[encode(&envelope(), &()).len()..].to_vec();
+        let request = Request::Vote(transfer().into());
+        assert_eq!(
+            body(encode(&envelope(), &request)),
+            b"\x01\x04\x01\x02\x00\x01\x03\x09\x01"
+        );
+
+        let (prev, last) = (Some(log_id(3, 7)), Some(log_id(3, 9)));
+        let conflict = AppendError::Conflict {
+            log_id: log_id(3, 7),
+            hint: None,
+        };
+        let higher = AppendError::HigherVote(Vote::new(4, 2));
+        for (result, bytes) in [
+            (Ok(last), b"\x00\x00".as_slice()),
+            (Ok(Some(log_id(3, 8))), b"\x00\x01\x01\x03\x08"),
+            (Err(conflict), b"\x00\x02"),
+            (Err(higher), b"\x00\x03\x04\x01\x02\x00"),
+        ] {
+            let reply = AppendReply::new(&result, last);
+            assert_eq!(body(encode(&envelope(), &Reply::Append(reply.clone()))), bytes);
+            assert_eq!(reply.into_result(prev, last), Some(result));
+        }
+        assert_eq!(AppendReply::Conflict.into_result(None, last), None);
+    }
+
+    /// Server 2 takes over from server 1, the leader of term 3.
+    fn transfer() -> VoteRequest<Types> {
+        VoteRequest {
+            vote: Vote::new(4, 2),
+            last_log_id: Some(log_id(3, 9)),
+            leadership_transfer_from: Some(Vote::new_committed(3, 1)),
+        }
+    }
+
+    #[test]
+    fn a_transfer_overrides_only_the_lease_of_the_leader_that_has_handed_over() {
+        let read = |request, own| Candidacy::from(request).into_request(own);
+        let leader = Vote::new_committed(3, 1);
+        assert_eq!(read(transfer(), leader), transfer());
+        for other in [Vote::new_committed(2, 3), Vote::new_committed(4, 3)] {
+            assert_eq!(read(transfer(), other).leadership_transfer_from, None);
+        }
+        let plain = VoteRequest::new(Vote::new(4, 2), None);
+        assert_eq!(read(plain.clone(), leader), plain);
     }
 
     #[test]

@@ -18,8 +18,8 @@ use openraft::{
     errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable},
     network::{RPCOption, RPCTypes},
     raft::{
-        AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult,
-        TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+        AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderRequest,
+        TransferLeaderResponse, VoteRequest, VoteResponse,
     },
     type_config::alias::SnapshotOf,
 };
@@ -116,41 +116,40 @@ impl Peer {
             })
     }
 
-    /// Sends entries; returns whether the follower has all of them.
+    /// Sends entries; returns how far the follower's log is known to match.
     async fn append(
         &self,
         lane: Lane,
         request: AppendEntriesRequest<Types>,
-    ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
+    ) -> Result<AppendResult<Types>, RPCError<Types>> {
         let limit = if request.entries.is_empty() {
             PROBE_LIMIT
         } else {
             APPEND_LIMIT
         };
+        let (prev, last) = (request.prev_log_id, request.last_log_id());
         let request = Request::Append(request);
         match self
             .call_on(lane, &request, RPCTypes::AppendEntries, limit)
             .await?
         {
-            Reply::Append(response) => Ok(response),
+            Reply::Append(reply) => reply.into_result(prev, last).ok_or_else(nonsense),
             _ => Err(nonsense()),
         }
     }
 
-    /// As [`Self::append`], for one of several pipelined requests; returns how far the follower's log is known to match.
+    /// As [`Self::append`], for one of several pipelined requests.
     async fn append_next(
         &self,
         position: usize,
         request: AppendEntriesRequest<Types>,
-    ) -> Result<StreamAppendResult<Types>, RPCError<Types>> {
-        let prev = request.prev_log_id;
-        let last = request.entries.last().map(|entry| entry.log_id).or(prev);
+    ) -> Result<AppendResult<Types>, RPCError<Types>> {
         let response = self.append(Lane::Log, request).await?;
-        if position > 0 && response.is_conflict() {
+        if position > 0 && matches!(response, Err(AppendError::Conflict { .. })) {
             // The append overtook its predecessor: nothing is lost, and the missing entries will arrive.
             return Err(NetworkError::from_string("it came before what goes before it").into());
         }
-        Ok(response.into_stream_result(prev, last))
+        Ok(response)
     }
 
     /// Sends a file in chunks; returns the vote of the server that installed it.
@@ -198,7 +197,7 @@ impl RaftNetworkV2<Types> for Peer {
         &mut self,
         request: AppendEntriesRequest<Types>,
         _: RPCOption,
-    ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
+    ) -> Result<AppendResult<Types>, RPCError<Types>> {
         self.append(Lane::Talk, request).await
     }
 
@@ -206,10 +205,7 @@ impl RaftNetworkV2<Types> for Peer {
         &'s mut self,
         input: S,
         _: RPCOption,
-    ) -> BoxFuture<
-        's,
-        Result<BoxStream<'s, Result<StreamAppendResult<Types>, RPCError<Types>>>, RPCError<Types>>,
-    >
+    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<AppendResult<Types>, RPCError<Types>>>, RPCError<Types>>>
     where
         S: Stream<Item = AppendEntriesRequest<Types>> + OptionalSend + Unpin + 'static,
     {
@@ -227,7 +223,7 @@ impl RaftNetworkV2<Types> for Peer {
         _: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
         match self
-            .call(&Request::Vote(request), RPCTypes::Vote, VOTE_LIMIT)
+            .call(&Request::Vote(request.into()), RPCTypes::Vote, VOTE_LIMIT)
             .await?
         {
             Reply::Vote(response) => Ok(response),
@@ -241,7 +237,7 @@ impl RaftNetworkV2<Types> for Peer {
         _: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
         match self
-            .call(&Request::PreVote(request), RPCTypes::Vote, VOTE_LIMIT)
+            .call(&Request::PreVote(request.into()), RPCTypes::Vote, VOTE_LIMIT)
             .await?
         {
             Reply::Vote(response) => Ok(response),

@@ -3,15 +3,20 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use openraft::{Snapshot, errors::RaftError};
+use openraft::{Snapshot, async_runtime::watch::WatchReceiver, errors::RaftError};
 
 use super::{
     Envelope, Incoming, Manage,
     incoming::Progress,
-    message::{self, Chunk, ChunkReply, Reply, Request},
+    message::{self, AppendReply, Chunk, ChunkReply, Reply, Request},
 };
 use crate::{
-    blocking::blocking, directory::Origin, leadership::describe, machine::Raft, raft::Types, store::Inner,
+    blocking::blocking,
+    directory::Origin,
+    leadership::describe,
+    machine::Raft,
+    raft::{Types, Vote},
+    store::Inner,
 };
 
 /// Timeout for passing a new address on to the leader.
@@ -52,11 +57,18 @@ impl Inner {
         match request {
             Request::Append(request) => {
                 self.peers.commit_floor.raise(request.leader_commit);
-                let response = self.raft.append_entries(request).await;
-                response.map(Reply::Append).map_err(why)
+                let last = request.last_log_id();
+                let result = self.raft.append_entries(request).await.map_err(why)?;
+                Ok(Reply::Append(AppendReply::new(&result, last)))
             }
-            Request::Vote(request) => self.raft.vote(request).await.map(Reply::Vote).map_err(why),
-            Request::PreVote(request) => self.raft.pre_vote(request).await.map(Reply::Vote).map_err(why),
+            Request::Vote(candidacy) => {
+                let request = candidacy.into_request(self.own_vote());
+                self.raft.vote(request).await.map(Reply::Vote).map_err(why)
+            }
+            Request::PreVote(candidacy) => {
+                let request = candidacy.into_request(self.own_vote());
+                self.raft.pre_vote(request).await.map(Reply::Vote).map_err(why)
+            }
             Request::TransferLeader(request) => {
                 let response = self.raft.handle_transfer_leader(request).await;
                 response
@@ -85,6 +97,10 @@ impl Inner {
             Request::Greet(_) => Err("a server states only its own address".to_owned()),
             Request::Who => Ok(Reply::Who(self.config.member.clone())),
         }
+    }
+
+    fn own_vote(&self) -> Vote {
+        self.raft.metrics().borrow_watched().vote
     }
 
     async fn answer_manage(

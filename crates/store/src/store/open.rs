@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use openraft::{ReadPolicy, ServerState, async_runtime::watch::WatchReceiver};
+use openraft::{ReadPolicy, ServerState, async_runtime::watch::WatchReceiver, errors::RaftError};
 use skep_state::State;
 use skep_sys::Locked;
 use tokio::{
@@ -115,10 +115,10 @@ impl Store {
             log.clone(),
             machine,
         );
-        let raft = pace
-            .scope(raft)
-            .await
-            .map_err(|fatal| OpenError::Start(shared.diagnose(&fatal)))?;
+        let raft = pace.scope(raft).await.map_err(|error| match error {
+            RaftError::Fatal(fatal) => OpenError::Start(shared.diagnose(&fatal)),
+            RaftError::APIError(error) => OpenError::Start(error.to_string()),
+        })?;
         start(&raft, &config, &identity).await?;
         let kept = Components {
             log,
@@ -299,7 +299,7 @@ fn raft_config(config: &StoreConfig) -> Arc<openraft::Config> {
         enable_leader_restore: Some(false),
         // A follower whose disk was restored gets the entries again; `reversion` guards the elections meanwhile.
         allow_log_reversion: Some(true),
-        backoff: "50ms ...1s".to_owned(),
+        backoff: Some("50ms ...1s".to_owned()),
         // Enabled once there is a second member.
         enable_tick: false,
         ..openraft::Config::default()

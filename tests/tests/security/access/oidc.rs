@@ -38,7 +38,9 @@ fn provider(signer: &Ca, answer: TokenAnswer) -> (String, String) {
     });
     let own = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
     let private = PrivatePkcs8KeyDer::from(own.signing_key.serialize_der());
-    let tls = ServerConfig::builder()
+    let tls = ServerConfig::builder_with_provider(skep_http::crypto_provider())
+        .with_safe_default_protocol_versions()
+        .unwrap()
         .with_no_client_auth()
         .with_single_cert(vec![own.cert.der().clone()], private.into());
     let tls = Arc::new(tls.unwrap());

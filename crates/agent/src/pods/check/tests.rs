@@ -12,7 +12,6 @@ use tokio_rustls::{
     TlsAcceptor,
     rustls::{
         ServerConfig,
-        crypto::ring,
         pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer},
     },
 };
@@ -86,7 +85,7 @@ async fn https_server() -> u16 {
     let key = PrivateKeyDer::from(PrivatePkcs8KeyDer::from(
         include_bytes!("testdata/key.der").to_vec(),
     ));
-    let config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
+    let config = ServerConfig::builder_with_provider(skep_http::crypto_provider())
         .with_safe_default_protocol_versions()
         .unwrap()
         .with_no_client_auth()

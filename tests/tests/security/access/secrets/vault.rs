@@ -41,7 +41,9 @@ impl Vault {
     pub(super) fn start() -> Self {
         let identity = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
         let key = PrivateKeyDer::Pkcs8(identity.signing_key.serialize_der().into());
-        let tls = ServerConfig::builder()
+        let tls = ServerConfig::builder_with_provider(skep_http::crypto_provider())
+            .with_safe_default_protocol_versions()
+            .unwrap()
             .with_no_client_auth()
             .with_single_cert(vec![identity.cert.der().clone()], key);
         let tls = Arc::new(tls.unwrap());
