@@ -23,7 +23,7 @@ def deploy(image: str) -> str:
     labels = {"app": "web"}
     container = client.V1Container(name="web", image=image, command=["sh", "-c", "echo started; exec /start"])
     container.readiness_probe = client.V1Probe(tcp_socket=client.V1TCPSocketAction(port=8080), period_seconds=1)
-    template = client.V1PodTemplateSpec(client.V1ObjectMeta(labels=labels), client.V1PodSpec(containers=[container]))
+    template = client.V1PodTemplateSpec(metadata=client.V1ObjectMeta(labels=labels), spec=client.V1PodSpec(containers=[container]))
     spec = client.V1DeploymentSpec(selector=client.V1LabelSelector(match_labels=labels), template=template)
     deployment = client.V1Deployment(metadata=client.V1ObjectMeta(name="web"), spec=spec)
     client.AppsV1Api().create_namespaced_deployment(NAMESPACE, deployment)
@@ -55,15 +55,17 @@ def check_streams(pod: str) -> None:
 def check_writes() -> None:
     core, apps = client.CoreV1Api(), client.AppsV1Api()
     for name in "abc":
-        core.create_namespaced_config_map(NAMESPACE, {"metadata": {"name": name, "labels": {"set": "one"}}})
+        core.create_namespaced_config_map(NAMESPACE, client.V1ConfigMap(metadata=client.V1ObjectMeta(name=name, labels={"set": "one"})))
     first = core.list_namespaced_config_map(NAMESPACE, label_selector="set", limit=2)
+    assert first.metadata
     rest = core.list_namespaced_config_map(NAMESPACE, label_selector="set", limit=2, _continue=first.metadata._continue)
-    assert [item.metadata.name for item in first.items + rest.items] == ["a", "b", "c"]
+    assert [item.metadata and item.metadata.name for item in first.items + rest.items] == ["a", "b", "c"]
     assert core.patch_namespaced_config_map("a", NAMESPACE, {"data": {"k": "v"}}).data == {"k": "v"}
     assert refusal(lambda: core.replace_namespaced_config_map("a", NAMESPACE, first.items[0])) == 409
     core.delete_collection_namespaced_config_map(NAMESPACE, label_selector="set")
     assert refusal(lambda: core.read_namespaced_config_map("a", NAMESPACE)) == 404
-    assert apps.patch_namespaced_deployment_scale("web", NAMESPACE, {"spec": {"replicas": 2}}).spec.replicas == 2
+    scale = apps.patch_namespaced_deployment_scale("web", NAMESPACE, {"spec": {"replicas": 2}})
+    assert scale.spec and scale.spec.replicas == 2
     assert refusal(lambda: apps.patch_namespaced_deployment("web", NAMESPACE, {"spec": {"replicas": -1}})) == 422
 
 
@@ -87,7 +89,7 @@ def check_models(api: Any) -> None:
             continue
         prefix = {"": "Core", "events.k8s.io": "Events"}[resource.group] if resource.kind == "Event" else ""
         model = f"{prefix}{resource.api_version.capitalize()}{resource.kind}List"
-        if hasattr(client, model) and api.client.deserialize(resource.get(serialize=False), model).items:
+        if hasattr(client, model) and getattr(client, model).from_dict(resource.get().to_dict()).items:
             decoded.add(resource.kind)
     assert decoded >= {"ClusterRole", "Deployment", "Event", "Node", "Pod", "ReplicaSet", "Service"}, decoded
 
@@ -95,7 +97,7 @@ def check_models(api: Any) -> None:
 def main(image: str) -> None:
     config.load_kube_config()
     assert client.VersionApi().get_code().minor == "36"
-    client.CoreV1Api().create_namespace({"metadata": {"name": NAMESPACE}})
+    client.CoreV1Api().create_namespace(client.V1Namespace(metadata=client.V1ObjectMeta(name=NAMESPACE)))
     check_streams(deploy(image))
     check_writes()
     api = dynamic.DynamicClient(client.ApiClient())
