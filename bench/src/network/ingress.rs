@@ -67,9 +67,11 @@ pub(crate) fn run(report: &mut Report, rounds: usize) {
 }
 
 fn compare(report: &mut Report, rounds: usize, directory: &Path, hosts: usize) {
-    let made = rcgen::generate_simple_self_signed(["shop.test".to_owned()]).expect("a certificate");
-    let certificate = made.cert.pem();
-    let key = made.signing_key.serialize_pem();
+    let pair = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
+    let made =
+        rcgen::CertificateParams::new(["shop.test".to_owned()]).and_then(|params| params.self_signed(&pair));
+    let certificate = made.expect("a certificate").pem();
+    let key = pair.serialize_pem();
     fs::write(directory.join("tls.pem"), format!("{certificate}{key}")).expect("the directory takes files");
     let page = format!("server {{ listen {BACKEND}; return 200 {}; }}", "x".repeat(1000));
     let _backend = nginx(directory, "backend", Core::Client, &page);

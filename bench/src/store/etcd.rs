@@ -160,7 +160,7 @@ fn write_certificates(dir: &Path) {
         |name: &str, text: String| fs::write(dir.join(name), text).expect("the directory takes files");
     let mut params = CertificateParams::new(Vec::new()).expect("no names");
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    let key = KeyPair::generate().expect("a key");
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
     write("ca.pem", params.self_signed(&key).expect("a CA").pem());
     let ca = Issuer::new(params, key);
     let names = ["127.0.0.1", "localhost"].map(str::to_owned);
@@ -169,7 +169,7 @@ fn write_certificates(dir: &Path) {
         ExtendedKeyUsagePurpose::ServerAuth,
         ExtendedKeyUsagePurpose::ClientAuth,
     ];
-    let key = KeyPair::generate().expect("a key");
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
     write(
         "member.pem",
         params.signed_by(&key, &ca).expect("a certificate").pem(),

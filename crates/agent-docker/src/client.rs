@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use bollard::{API_DEFAULT_VERSION, BollardRequest, ClientVersion, Docker as Client};
-use http::{HeaderValue, Uri};
+use bollard::{API_DEFAULT_VERSION, BollardRequest, Docker as Client};
+use http::HeaderValue;
 use skep_agent_runtime::RuntimeError;
 use skep_sys::Locked;
 
@@ -50,22 +50,11 @@ impl Docker {
             .negotiate_version()
             .await
             .map_err(error::from)?;
-        let version = client.client_version();
-        Ok(client.with_request_modifier(move |request| pinned(request, &version)))
+        Ok(client.with_request_modifier(with_url_safe_credentials))
     }
 }
 
-/// Adds the API version to the path: bollard omits it, and a newer engine would answer in its own format.
-fn pinned(mut request: BollardRequest, version: &ClientVersion) -> BollardRequest {
-    let path = request
-        .uri()
-        .path_and_query()
-        .map_or("/", http::uri::PathAndQuery::as_str);
-    let mut parts = request.uri().clone().into_parts();
-    parts.path_and_query = format!("/v{version}{path}").parse().ok();
-    if let Ok(uri) = Uri::from_parts(parts) {
-        *request.uri_mut() = uri;
-    }
+fn with_url_safe_credentials(mut request: BollardRequest) -> BollardRequest {
     if let Some(auth) = request.headers_mut().get_mut(REGISTRY_AUTH) {
         *auth = url_safe(auth);
     }

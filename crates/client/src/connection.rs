@@ -33,8 +33,10 @@ impl Authorization {
         let mut headers = Vec::new();
         for (name, origin, texts) in sources {
             for text in texts {
-                let mut value: MetadataValue<Ascii> =
-                    text.parse().map_err(|_| anyhow!("{origin} is not plain text"))?;
+                let mut value: MetadataValue<Ascii> = text
+                    .as_bytes()
+                    .try_into()
+                    .map_err(|_| anyhow!("{origin} is not plain text"))?;
                 value.set_sensitive(true);
                 headers.push((name, value));
             }

@@ -317,7 +317,7 @@ fn checked(modifier: HeaderModifier) -> Result<HeaderModifier, String> {
                 "the header {name} belongs to the connection: remove it from the filter"
             ));
         }
-        HeaderValue::try_from(value).map_err(|_| {
+        HeaderValue::from_bytes(value.as_bytes()).map_err(|_| {
             format!("the value of the header {name} has a line break or another control character")
         })?;
     }

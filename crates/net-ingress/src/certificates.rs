@@ -87,11 +87,13 @@ pub(crate) fn server_config(
 
 /// A self-signed certificate, for clients that send no host name or an unknown one.
 pub(crate) fn self_signed() -> Arc<CertifiedKey> {
-    let made = rcgen::generate_simple_self_signed(vec!["ingress.invalid".to_owned()])
-        .expect("the system gives random bytes");
-    let key = PrivateKeyDer::try_from(made.signing_key.serialize_der()).expect("it was written as a key");
-    let certificate =
-        CertifiedKey::from_der(vec![made.cert.der().clone()], key, &skep_http::crypto_provider());
+    let pair =
+        rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("the system gives random bytes");
+    let made = rcgen::CertificateParams::new(["ingress.invalid".to_owned()])
+        .and_then(|params| params.self_signed(&pair))
+        .expect("the name is valid");
+    let key = PrivateKeyDer::try_from(pair.serialize_der()).expect("it was written as a key");
+    let certificate = CertifiedKey::from_der(vec![made.der().clone()], key, &skep_http::crypto_provider());
     Arc::new(certificate.expect("the key was made for it"))
 }
 

@@ -21,7 +21,8 @@ impl KeyPairFile {
     /// Generates a key in memory.
     pub fn generate() -> Self {
         Self {
-            pair: KeyPair::generate().expect("the system gives random bytes"),
+            pair: KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)
+                .expect("the system gives random bytes"),
         }
     }
 

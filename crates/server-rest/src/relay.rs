@@ -130,7 +130,7 @@ fn remove_credentials(headers: &mut HeaderMap) {
         headers.remove(name);
     }
     let offers = listed(headers, &SEC_WEBSOCKET_PROTOCOL).filter(|offer| !offer.starts_with(TOKEN_PROTOCOL));
-    let offers = HeaderValue::try_from(offers.collect::<Vec<_>>().join(", ")).ok();
+    let offers = HeaderValue::from_bytes(offers.collect::<Vec<_>>().join(", ").as_bytes()).ok();
     headers.remove(SEC_WEBSOCKET_PROTOCOL);
     if let Some(offers) = offers.filter(|offers| !offers.is_empty()) {
         headers.insert(SEC_WEBSOCKET_PROTOCOL, offers);

@@ -121,7 +121,7 @@ pub(crate) fn warn(mut response: Response, warnings: &[String]) -> Response {
             .replace(char::is_control, " ")
             .replace('\\', "\\\\")
             .replace('"', "\\\"");
-        let value = HeaderValue::try_from(format!("299 - \"{text}\""));
+        let value = HeaderValue::from_bytes(format!("299 - \"{text}\"").as_bytes());
         response
             .headers_mut()
             .append(WARNING, value.expect("control characters are replaced"));

@@ -102,7 +102,7 @@ impl Vault {
 
     async fn get(&self, http: &dyn Transport, path: &str) -> Result<VaultResponse, String> {
         let url = self.url(path);
-        let get = |token: &str| Request::get(&url).header("x-vault-token", token);
+        let get = |token: &str| Request::get(&url).header("x-vault-token", token.as_bytes());
         let token = self.token(http).await?;
         let mut answer = self.send(http, get(&token), Bytes::new()).await?;
         if answer.status == StatusCode::FORBIDDEN && self.forget_if_expired(http, &token).await? {
@@ -125,7 +125,8 @@ impl Vault {
         if matches!(self.settings.login, Login::Token(_)) {
             return Ok(false);
         }
-        let lookup = Request::get(self.url("auth/token/lookup-self")).header("x-vault-token", token);
+        let lookup =
+            Request::get(self.url("auth/token/lookup-self")).header("x-vault-token", token.as_bytes());
         let has_expired = self.send(http, lookup, Bytes::new()).await?.status == StatusCode::FORBIDDEN;
         self.session
             .lock()
@@ -169,7 +170,7 @@ impl Vault {
         body: Bytes,
     ) -> Result<VaultResponse, String> {
         if !self.settings.namespace.is_empty() {
-            request = request.header("x-vault-namespace", &self.settings.namespace);
+            request = request.header("x-vault-namespace", self.settings.namespace.as_bytes());
         }
         let request = request
             .body(body)

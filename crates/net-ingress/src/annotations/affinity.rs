@@ -70,7 +70,7 @@ impl Affinity {
         if self.secure || is_https {
             text.push_str("; Secure");
         }
-        HeaderValue::try_from(text).ok()
+        HeaderValue::from_bytes(text.as_bytes()).ok()
     }
 }
 

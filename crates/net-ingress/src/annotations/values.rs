@@ -53,7 +53,8 @@ pub(super) fn size(value: &str) -> Result<Option<u64>, AnnotationError> {
 }
 
 pub(super) fn header(value: &str) -> Result<HeaderValue, AnnotationError> {
-    HeaderValue::from_str(value).map_err(|_| AnnotationError::Value("it is no value of a header".to_owned()))
+    HeaderValue::from_bytes(value.as_bytes())
+        .map_err(|_| AnnotationError::Value("it is no value of a header".to_owned()))
 }
 
 pub(super) fn header_name(name: &str) -> Result<HeaderName, AnnotationError> {

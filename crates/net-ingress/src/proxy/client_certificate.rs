@@ -90,7 +90,8 @@ impl RequestContext<'_> {
             "ssl-client-issuer-dn",
             "ssl-client-cert",
         ];
-        let values = texts.map(|text| HeaderValue::try_from(text).unwrap_or(HeaderValue::from_static("")));
+        let values = texts
+            .map(|text| HeaderValue::from_bytes(text.as_bytes()).unwrap_or(HeaderValue::from_static("")));
         names
             .map(HeaderName::from_static)
             .into_iter()

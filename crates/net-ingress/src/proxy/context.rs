@@ -64,7 +64,7 @@ impl<'a> RequestContext<'a> {
     pub(super) fn header(self, template: &Template, headers: &HeaderMap) -> Result<HeaderValue, Direct> {
         let value = self
             .expand(template, headers)
-            .and_then(|text| HeaderValue::try_from(text).ok());
+            .and_then(|text| HeaderValue::from_bytes(text.as_bytes()).ok());
         value.ok_or_else(|| {
             Direct::refuse(
                 StatusCode::BAD_REQUEST,
@@ -146,7 +146,7 @@ impl<'a> RequestContext<'a> {
     /// Sets headers to the values of variables.
     pub(super) fn set_variables(self, headers: &mut HeaderMap, variables: &[(&'static str, Variable)]) {
         for (name, variable) in variables {
-            if let Ok(value) = HeaderValue::from_str(&self.value(variable, headers)) {
+            if let Ok(value) = HeaderValue::from_bytes(self.value(variable, headers).as_bytes()) {
                 super::edits::replace(headers, [(HeaderName::from_static(name), value)]);
             }
         }

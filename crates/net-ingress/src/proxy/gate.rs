@@ -83,7 +83,7 @@ fn redirect(
     if options.rewrite.as_ref().is_some_and(|rewrite| rewrite.redirects) {
         let target = context
             .rewritten(headers)?
-            .and_then(|target| HeaderValue::try_from(target).ok());
+            .and_then(|target| HeaderValue::from_bytes(target.as_bytes()).ok());
         return Ok(Some((StatusCode::FOUND, target.ok_or_else(unfit)?)));
     }
     Ok(None)
@@ -94,10 +94,11 @@ fn to_https(context: RequestContext<'_>) -> Direct {
         443 => String::new(),
         port => format!(":{port}"),
     };
-    HeaderValue::try_from(format!("https://{}{port}{}", context.host, context.target())).map_or_else(
-        |_| unfit(),
-        |target| Direct::Redirect(StatusCode::PERMANENT_REDIRECT, target),
-    )
+    HeaderValue::from_bytes(format!("https://{}{port}{}", context.host, context.target()).as_bytes())
+        .map_or_else(
+            |_| unfit(),
+            |target| Direct::Redirect(StatusCode::PERMANENT_REDIRECT, target),
+        )
 }
 
 fn unfit() -> Direct {

@@ -163,7 +163,8 @@ impl RequestContext<'_> {
                 "nginx-ingress-controller".to_owned(),
             ),
         ];
-        let value = |text| HeaderValue::try_from(text).unwrap_or(HeaderValue::from_static(""));
+        let value =
+            |text: String| HeaderValue::try_from(text.into_bytes()).unwrap_or(HeaderValue::from_static(""));
         edits::replace(own, texts.map(|(name, text)| (name, value(text))));
         let redirect = (
             HeaderName::from_static("x-auth-request-redirect"),

@@ -181,7 +181,7 @@ fn close_after(response: &mut Response<Reply>, version: Version) {
 /// The authority of a request; optional in HTTP/1.0.
 fn authority(request: &Request<Upload>) -> Option<HeaderValue> {
     if let Some(authority) = request.uri().authority() {
-        return HeaderValue::from_str(authority.as_str()).ok();
+        return HeaderValue::from_bytes(authority.as_str().as_bytes()).ok();
     }
     let mut hosts = request.headers().get_all(HOST).iter();
     match (hosts.next(), hosts.next()) {

@@ -54,7 +54,7 @@ pub(super) async fn get_absolute(
     let request = Request::get(path)
         .header(HOST, &service.metadata.name)
         .header(ACCEPT, mime::JSON)
-        .header(USER_HEADER, user)
+        .header(USER_HEADER, user.as_bytes())
         .header(GROUP_HEADER, "system:masters");
     let request = request.body(Bytes::new()).map_err(|error| error.to_string())?;
     let response = skep_http::exchange(connection, request, DOCUMENT_BYTES_MAX).await;

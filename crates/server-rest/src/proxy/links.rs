@@ -49,8 +49,11 @@ impl Links {
         let (mut head, mut body) = response.into_parts();
         let location = text(&head.headers, &LOCATION);
         if let Some(at) = self.insertion(location.as_bytes())
-            && let Ok(location) =
-                HeaderValue::try_from([&location[..at], &self.prefix, &location[at..]].concat())
+            && let Ok(location) = HeaderValue::from_bytes(
+                [&location[..at], &self.prefix, &location[at..]]
+                    .concat()
+                    .as_bytes(),
+            )
         {
             head.headers.insert(LOCATION, location);
         }

@@ -73,7 +73,7 @@ pub(crate) async fn serve(call: Call, body: Body) -> Result<Response> {
         let handshake = Trust::Any.handshake(connection, "localhost").await;
         connection = handshake.map_err(|error| relay::unreachable(&format!("TLS failed: {error}")))?;
     }
-    let forwarded = HeaderValue::try_from(path).expect("a path is printable");
+    let forwarded = HeaderValue::from_bytes(path.as_bytes()).expect("a path is printable");
     let prefix = path[..path.len() - call.tail.len()].to_owned();
     let mut relayed = Relayed::new(call.head, body, url);
     let headers = relayed.request.headers_mut();
@@ -155,7 +155,7 @@ fn moved(location: &str) -> Response {
     let mut response = response::bytes(StatusCode::MOVED_PERMANENTLY, response::TEXT, "");
     response
         .headers_mut()
-        .extend(HeaderValue::try_from(location).map(|location| (LOCATION, location)));
+        .extend(HeaderValue::from_bytes(location.as_bytes()).map(|location| (LOCATION, location)));
     response
 }
 

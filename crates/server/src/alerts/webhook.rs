@@ -155,7 +155,7 @@ fn request(state: &State, webhook: &AlertWebhook, alert: Bytes) -> Result<Reques
     };
     let mut request = Request::post(url).header(header::CONTENT_TYPE, "application/json");
     if let Some(credential) = value("authorization") {
-        request = request.header(header::AUTHORIZATION, credential);
+        request = request.header(header::AUTHORIZATION, credential.as_bytes());
     }
     request
         .body(alert)

@@ -260,7 +260,7 @@ impl Export {
             let bytes = secret.bytes(name).unwrap_or_default();
             let value = skep_api::yaml::decode(&bytes)
                 .ok()
-                .and_then(|text| HeaderValue::from_str(text.trim()).ok());
+                .and_then(|text| HeaderValue::from_bytes(text.trim().as_bytes()).ok());
             let (name, mut value) = HeaderName::try_from(name).ok().zip(value).ok_or_else(|| {
                 format!("spec.headersSecretName: the key {name} of {key} must be a header's name, with one line of text")
             })?;

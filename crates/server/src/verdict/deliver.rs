@@ -58,7 +58,7 @@ async fn call(
     body: String,
 ) -> Result<(), String> {
     if !receiver.authorization.is_empty() {
-        request = request.header(header::AUTHORIZATION, &receiver.authorization);
+        request = request.header(header::AUTHORIZATION, receiver.authorization.as_bytes());
     }
     let request = request
         .body(Bytes::from(body))

@@ -184,12 +184,11 @@ impl<R: Read> Read for FrameReader<R> {
 
 /// The decompressed content of a frame; at least one byte.
 fn unpacked(packed: &[u8]) -> io::Result<Vec<u8>> {
-    let no_block = |_| damaged("a frame cannot be unpacked");
-    let (size, block) = uncompressed_size(packed).map_err(no_block)?;
+    let (size, block) = uncompressed_size(packed).map_err(|_| damaged("the size of a frame is damaged"))?;
     if size == 0 || size > FRAME_BYTES_MAX {
         return Err(damaged("the size of a frame is damaged"));
     }
-    let frame = decompress(block, size).map_err(no_block)?;
+    let frame = decompress(block, size).map_err(|_| damaged("a frame cannot be unpacked"))?;
     if frame.len() != size {
         return Err(damaged("a frame is shorter than it says"));
     }
@@ -259,7 +258,7 @@ mod tests {
             (sized(1001), "a frame is shorter than it says"),
             (sized(999), "a frame cannot be unpacked"),
             (block[..block.len() - 1].to_vec(), "a frame cannot be unpacked"),
-            (b"abc".to_vec(), "a frame cannot be unpacked"),
+            (b"abc".to_vec(), "the size of a frame is damaged"),
         ] {
             let error = read(&checked(&wrong), 1000).unwrap_err();
             assert_eq!(error.to_string(), why);

@@ -96,7 +96,7 @@ fn request(endpoint: &Endpoint, action: &HttpGetAction, product: &str) -> Result
         .header(header::USER_AGENT, format!("{product}/1.{}", kubernetes::MINOR))
         .body(Bytes::new())
         .map_err(|error| error.to_string())?;
-    let host = HeaderValue::from_str(&endpoint.authority()).map_err(|error| error.to_string())?;
+    let host = HeaderValue::from_bytes(endpoint.authority().as_bytes()).map_err(|error| error.to_string())?;
     let headers = request.headers_mut();
     headers.insert(header::HOST, host);
     headers.insert(header::ACCEPT, HeaderValue::from_static("*/*"));
@@ -105,7 +105,7 @@ fn request(endpoint: &Endpoint, action: &HttpGetAction, product: &str) -> Result
     for stated in &action.http_headers {
         let name = HeaderName::try_from(&stated.name)
             .map_err(|_| format!("`{}` is not a header name", stated.name))?;
-        let value = HeaderValue::try_from(&stated.value)
+        let value = HeaderValue::from_bytes(stated.value.as_bytes())
             .map_err(|_| format!("`{}` is not a header value", stated.value))?;
         own.append(name, value);
     }

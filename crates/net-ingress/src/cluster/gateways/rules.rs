@@ -248,7 +248,7 @@ fn edits(modifier: &HeaderModifier) -> Vec<HeaderEdit> {
     let edit = |(name, value, adds): (&String, &str, bool)| {
         Some(HeaderEdit {
             name: HeaderName::try_from(name).ok()?,
-            value: HeaderValue::try_from(value).ok()?,
+            value: HeaderValue::from_bytes(value.as_bytes()).ok()?,
             adds,
         })
     };

@@ -33,7 +33,8 @@ pub(super) fn prepare(cors: &Cors, request: &Request<Upload>, edits: &mut Edits)
         set(ACCESS_CONTROL_ALLOW_ORIGIN, none());
         return is_preflight;
     }
-    let list = |words: &[String]| HeaderValue::try_from(words.join(", ")).unwrap_or_else(|_| none());
+    let list =
+        |words: &[String]| HeaderValue::from_bytes(words.join(", ").as_bytes()).unwrap_or_else(|_| none());
     set(ACCESS_CONTROL_ALLOW_ORIGIN, origin.clone());
     set(
         ACCESS_CONTROL_ALLOW_CREDENTIALS,

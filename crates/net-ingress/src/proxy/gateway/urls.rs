@@ -30,10 +30,13 @@ impl RequestContext<'_> {
         let status = redirect
             .status_code
             .and_then(|code| StatusCode::from_u16(code).ok());
-        match HeaderValue::try_from(format!(
-            "{scheme}://{host}{port}{}",
-            self.modified(&redirect.path, matched)
-        )) {
+        match HeaderValue::from_bytes(
+            format!(
+                "{scheme}://{host}{port}{}",
+                self.modified(&redirect.path, matched)
+            )
+            .as_bytes(),
+        ) {
             Ok(target) => Direct::Redirect(status.unwrap_or(StatusCode::FOUND), target),
             Err(_) => unfit(),
         }

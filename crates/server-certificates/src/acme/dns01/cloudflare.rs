@@ -45,7 +45,7 @@ impl Cloudflare {
         };
         let mut value = secret
             .and_then(|secret| secret.text(&entry.key))
-            .and_then(|text| HeaderValue::try_from(format!("{scheme}{}", text.trim())).ok())
+            .and_then(|text| HeaderValue::from_bytes(format!("{scheme}{}", text.trim()).as_bytes()).ok())
             .ok_or_else(|| DnsError::CloudflareLogin {
                 secret: entry.name.clone(),
                 entry: entry.key.clone(),

@@ -120,7 +120,7 @@ impl Fetch<'_> {
             trust = Trust::of_bundle(read(file).await?);
         }
         if let Some(file) = &configured.authorization_file {
-            request = request.header(AUTHORIZATION, read(file).await?.trim());
+            request = request.header(AUTHORIZATION, read(file).await?.trim().as_bytes());
         }
         let peer = (Route::Direct, trust);
         match (&configured.prometheus, &configured.url) {
