@@ -83,6 +83,7 @@ make_images() {
     cp -L "$(command -v "$program")" redis/bin/
     ldd "redis/bin/$program" | grep -o '/[^ ]*' | xargs cp -Lu --parents -t redis
   done
+  cp --parents /etc/ld.so.cache redis
   import redis 7 '["redis-server"]'
   cp "$(command -v busybox)" shop/bin/
   for applet in sh httpd wget; do ln -s busybox "shop/bin/$applet"; done

@@ -208,6 +208,8 @@ impl Root {
             .collect();
         if !libraries.is_empty() {
             self.copy(&Vec::from_iter(libraries));
+            // Without its cache, the loader finds libraries only in the standard directories.
+            self.copy(&["/etc/ld.so.cache"]);
         }
     }
 

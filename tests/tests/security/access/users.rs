@@ -89,7 +89,7 @@ fn the_token_in_a_secret_works_on_every_server_and_after_a_rotation_of_the_ca() 
 fn an_approved_request_gets_a_certificate_but_never_an_administrators() {
     let site = Site::start(&[]);
     let kubectl = Tool::new("kubectl", &site.0.config());
-    let key = KeyPair::generate().unwrap();
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
     for (name, group) in [("reader", "readers"), ("master", "system:masters")] {
         let mut params = CertificateParams::default();
         params.distinguished_name.push(DnType::CommonName, name);
