@@ -15,10 +15,11 @@ from nextest import ONE_BUILD, OPERATOR, Workspace
 
 TEST_PROGRAMS_MAX = 99
 # Code and constants of the unoptimized program, which compile time and the size of a release follow.
-PROGRAM_MIB_MAX = 211
+PROGRAM_MIB_MAX = 201
 DECODING_CRATES = {"skep_api", "skep_state"}
 # Other crates may decode these API types as fields of their own messages: none holds more than a few plain fields.
 SMALL_TYPES = {
+    *("Cidr", "Quantity", "Time"),
     *("Author", "Digest", "Kind", "ObjectKey", "ObjectReference", "Reference", "LabelSelector", "Taint", "TaintEffect"),
     *("CertificateSecretTemplate", "PrivateKeyAlgorithm", "PrivateKeyEncoding", "PrivateKeyRotationPolicy"),
     *("Condition", "ConditionStatus", "HealthCheck", "Outcome", "PoolScoring", "ReclaimPolicy", "ResourceRequirements"),
@@ -48,7 +49,7 @@ def check_untyped() -> Iterator[str]:
 def decoded_types(library: str) -> set[str]:
     """The API types whose decoder a library defines or calls. An optimized build compiles each of them again."""
     symbols = subprocess.run(["nm", "--demangle", library], capture_output=True, text=True, check=True).stdout
-    return set(re.findall(r"Deserialize for skep_api::(?:\w+::)*(\w+)>::deserialize$", symbols, re.MULTILINE))
+    return set(re.findall(r" <skep_api::(?:\w+::)*(\w+) as serde_core::de::Deserialize>::deserialize::<", symbols, re.MULTILINE))
 
 
 def check_program() -> Iterator[str]:
