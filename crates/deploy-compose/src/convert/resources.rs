@@ -6,6 +6,8 @@ use crate::{Report, node::Node, units};
 
 const GPU: &str = "nvidia.com/gpu";
 
+pub(super) const NVIDIA_RUNTIME: &str = "nvidia";
+
 pub(super) fn of(service: &Node, report: &mut Report) -> Json {
     let resources = &service["deploy"]["resources"];
     let limit = &resources["limits"];
@@ -47,6 +49,11 @@ pub(super) fn of(service: &Node, report: &mut Report) -> Json {
             ),
         }
     }
+    if limits[GPU].is_null()
+        && let Some(count) = gpus_of_runtime(service, report)
+    {
+        limits[GPU] = json!(count);
+    }
     json!({"limits": limits, "requests": requests})
 }
 
@@ -54,6 +61,23 @@ pub(super) fn of(service: &Node, report: &mut Report) -> Json {
 fn amounts(cpus: &Node, memory: &Node) -> Json {
     let positive = |amount: Result<String, String>| amount.ok().filter(|amount| amount != "0");
     json!({"cpu": positive(units::cpus(cpus.str())), "memory": positive(units::size(memory.str()))})
+}
+
+/// NVIDIA's runtime gives the GPUs that a variable lists, which CUDA's images set to `all`.
+fn gpus_of_runtime(service: &Node, report: &mut Report) -> Option<usize> {
+    let runtime = &service["runtime"];
+    let visible = service["environment"]["NVIDIA_VISIBLE_DEVICES"]
+        .text()
+        .unwrap_or("all");
+    if runtime.str() != NVIDIA_RUNTIME || matches!(visible, "" | "none" | "void") {
+        return None;
+    }
+    let count = visible.split(',').count();
+    let message = format!(
+        "gets {count} of the node's GPUs for itself, chosen by the node: write `gpus` with a `count`"
+    );
+    report.warn(&runtime.at, message);
+    Some(count)
 }
 
 fn gpus(device: &Node, report: &mut Report) -> Option<u32> {

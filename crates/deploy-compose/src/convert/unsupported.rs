@@ -1,5 +1,6 @@
 //! Keys that skep does not honour, and what to write instead. They are checked after merging, so `!reset` can remove them.
 
+use super::resources::NVIDIA_RUNTIME;
 use crate::{
     Report,
     Severity::{self, Error, Warning},
@@ -21,11 +22,6 @@ const SERVICE: &[Rule] = &[
         "external_links",
         Warning,
         "join the other container's network, and use its name",
-    ),
-    (
-        "runtime",
-        Warning,
-        "the engine's default runtime is used, and NVIDIA_VISIBLE_DEVICES gives no GPU: ask for one with `gpus: all`",
     ),
     (
         "cpu_count cpu_percent cpu_shares cpu_quota cpu_period cpuset cpu_rt_period cpu_rt_runtime",
@@ -129,6 +125,13 @@ const CONTENT: &[Rule] = &[(
 /// `attached` has the keys of the networks on which the service has a second interface.
 pub(super) fn service(node: &Node, attached: &[&str], report: &mut Report) {
     apply(SERVICE, node, report);
+    if node["runtime"].str() != NVIDIA_RUNTIME {
+        apply(
+            &[("runtime", Warning, "the engine's default runtime is used")],
+            node,
+            report,
+        );
+    }
     let others = node["networks"]
         .entries()
         .filter(|(key, _)| !attached.contains(key))

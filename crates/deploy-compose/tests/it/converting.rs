@@ -53,6 +53,38 @@ fn an_overruled_scale_and_an_empty_source_get_a_warning() {
 }
 
 #[test]
+fn nvidias_runtime_asks_for_the_gpus_that_it_would_give() {
+    for (keys, gpus) in [
+        ("runtime: nvidia", json!(1)),
+        (
+            "runtime: nvidia, environment: ['NVIDIA_VISIBLE_DEVICES=0,1']",
+            json!(2),
+        ),
+        (
+            "runtime: nvidia, environment: [NVIDIA_VISIBLE_DEVICES=void]",
+            Value::Null,
+        ),
+        ("runtime: nvidia, gpus: [{count: 3}]", json!(3)),
+        (
+            "runtime: runsc, environment: [NVIDIA_VISIBLE_DEVICES=all]",
+            Value::Null,
+        ),
+    ] {
+        assert_eq!(
+            web(keys).container()["resources"]["limits"]["nvidia.com/gpu"],
+            gpus,
+            "{keys}"
+        );
+    }
+    assert!(web("runtime: runsc").report().contains("default runtime"));
+    assert!(
+        web("runtime: nvidia")
+            .report()
+            .contains("gets 1 of the node's GPUs")
+    );
+}
+
+#[test]
 fn the_kind_of_workload_follows_from_the_service() {
     for (keys, kind) in [
         ("restart: on-failure", "Deployment"),
