@@ -65,8 +65,43 @@ pub struct Preempted {
     pub violates_budget: bool,
 }
 
-/// Forecasts the effect of changing the state from `before` to `after`.
+/// Forecasts the effect of changing the state from `before` to `after`. Whatever would happen without the change is left out, such
+/// as the pods of another rollout.
 pub fn forecast(before: &State, after: State, settings: &Settings, now: Time) -> Forecast {
+    let changed = after.clone();
+    let is_untouched = |(kind, key): &(Kind, ObjectKey)| {
+        let old = before.object(*kind, key);
+        old.is_some() && old == changed.object(*kind, key)
+    };
+    let mut forecast = play(before, after, settings, now);
+    let has_others = forecast
+        .placements
+        .iter()
+        .any(|placed| is_untouched(&placed.owner));
+    if !has_others && forecast.preempted.is_empty() && forecast.obstacles.is_empty() {
+        return forecast;
+    }
+    let anyway = play(before, before.clone(), settings, now);
+    let (with, without) = (pods_by_owner(&forecast), pods_by_owner(&anyway));
+    forecast.placements.retain(|placed| {
+        !is_untouched(&placed.owner) || with.get(&placed.owner) != without.get(&placed.owner)
+    });
+    let preempted = BTreeSet::from_iter(anyway.preempted.iter().map(|one| &one.pod));
+    forecast.preempted.retain(|one| !preempted.contains(&one.pod));
+    forecast.obstacles.retain(|one| !anyway.obstacles.contains(one));
+    forecast
+}
+
+/// The numbers of new pods with a node, and without one.
+fn pods_by_owner(forecast: &Forecast) -> BTreeMap<(Kind, ObjectKey), [usize; 2]> {
+    let mut counts: BTreeMap<_, [usize; 2]> = BTreeMap::new();
+    for placed in &forecast.placements {
+        counts.entry(placed.owner.clone()).or_default()[usize::from(placed.node.is_empty())] += placed.pods;
+    }
+    counts
+}
+
+fn play(before: &State, after: State, settings: &Settings, now: Time) -> Forecast {
     let mut world = World {
         known: before
             .list::<Pod>(None)

@@ -572,6 +572,30 @@ fn a_forecast_names_the_victims_and_leaves_the_state_alone() {
 }
 
 #[test]
+fn a_forecast_leaves_out_the_pods_that_another_workload_gets_anyway() {
+    let mut sim = Sim::empty();
+    sim.create(node("a").cpu("4"));
+    sim.advance(10);
+    let with = |state: &skep_state::State, name| {
+        let mut state = state.clone();
+        let entry = skep_state::Entry {
+            request_id: String::new(),
+            sent: None,
+            now: sim.now,
+            changes: vec![Change::create(deployment(name, 2).build())],
+        };
+        state.apply(&entry).pop().unwrap().unwrap();
+        state
+    };
+    let of_web = |before: &skep_state::State| {
+        skep_controllers::forecast(before, with(before, "web"), &sim.settings, sim.now)
+    };
+    let alone = of_web(&sim.state);
+    assert_eq!(alone.placements.len(), 1);
+    assert_eq!(of_web(&with(&sim.state, "other")), alone);
+}
+
+#[test]
 fn a_condition_of_another_program_stays_on_a_pool() {
     let mut sim = tiered();
     let own = Condition::new("Audited", skep_api::ConditionStatus::True, "", "");
