@@ -1,8 +1,8 @@
 //! The workloads that have rollouts.
 
-use anyhow::bail;
+use anyhow::{Context as _, bail};
 use serde_json::Value;
-use skep_api::{Kind, LabelSelector, Object, ObjectMeta, PodTemplateSpec};
+use skep_api::{Kind, LabelSelector, Object, ObjectMeta, PodTemplateSpec, rollout::Stage};
 use skep_client::{Context, ResourceId, reads};
 
 /// A deployment, stateful set or daemon set.
@@ -51,6 +51,14 @@ impl Workload {
     /// Its metadata.
     pub fn meta(&self) -> &ObjectMeta {
         self.object.meta()
+    }
+
+    /// The stage of its rollout.
+    ///
+    /// # Errors
+    /// If its kind has pods, but no rollouts.
+    pub fn stage(&self) -> anyhow::Result<Stage> {
+        Stage::of(&self.object).with_context(|| format!("a {} has no rollouts", self.kind().singular()))
     }
 
     /// True if the status describes the current spec.

@@ -5,8 +5,9 @@ use std::process::ExitCode;
 use anyhow::{anyhow, bail};
 use clap::Args;
 use serde_json::Value;
+use skep_api::rollout::Stage;
 use skep_client::{Context, ResourceId, live};
-use skep_deploy::rollout::{Stage, Workload, explain, revisions, stage_of, within};
+use skep_deploy::rollout::{Workload, explain, revisions, within};
 
 use super::{progress::Progress, workloads};
 use crate::{
@@ -64,7 +65,9 @@ async fn follow(
             let revisions = revisions::list(ctx, &workload).await?;
             check_revision(revisions::current(workload.meta(), &revisions), args.revision)?;
         }
-        match stage_of(&workload)? {
+        match workload.stage()? {
+            Stage::Failed(why) => bail!(why),
+            Stage::Manual => bail!(Stage::MANUAL),
             Stage::Finished(text) => progress.finished(&text).map(Some),
             Stage::Waiting(text) if !args.watch => progress.finished(&text).map(Some),
             Stage::Waiting(text) => {
