@@ -256,7 +256,11 @@ pub fn authorities(cluster: &ClusterEntry) -> anyhow::Result<Bundle> {
     Ok(Bundle::from_pem(&bundle)?)
 }
 
-fn decoded(field: &str, data: &str) -> anyhow::Result<String> {
+/// The PEM in a field of the config.
+///
+/// # Errors
+/// If it is not text in base64.
+pub fn decoded(field: &str, data: &str) -> anyhow::Result<String> {
     let bytes = STANDARD.decode(data.trim());
     let bytes = bytes.with_context(|| format!("the config's {field} is not base64"))?;
     String::from_utf8(bytes).with_context(|| format!("the config's {field} is not PEM in base64"))

@@ -1,5 +1,6 @@
 //! `skep config`: shows and changes the client's config file.
 
+mod export;
 mod kubectl;
 pub(super) mod renew;
 
@@ -51,6 +52,8 @@ enum Action {
     },
     /// Merge the current context into kubectl's config
     Kubectl(kubectl::KubectlArgs),
+    /// Write the current context as plain files, for gRPC clients
+    Export(export::ExportArgs),
     /// Renew the certificate of the current user
     Renew,
     /// Delete a context; its cluster and user are kept
@@ -93,6 +96,7 @@ pub(crate) async fn run(args: ConfigArgs, ctx: &Context) -> anyhow::Result<ExitC
         Action::CurrentContext if config.current_context.is_empty() => bail!("current-context is not set"),
         Action::CurrentContext => output::write(&format!("{}\n", config.current_context))?,
         Action::Kubectl(args) => kubectl::run(args, ctx)?,
+        Action::Export(args) => export::run(&args, ctx)?,
         Action::Renew => renew::run(ctx).await?,
         Action::UseContext { name } => use_context(config, &name, ctx)?,
         Action::DeleteContext { name } => delete_context(config, &name, ctx)?,
