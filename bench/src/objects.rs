@@ -22,6 +22,7 @@ pub(crate) fn create(
         let request = CreateRequest {
             object: convert::struct_from_value(document),
             options: None,
+            ..CreateRequest::default()
         };
         let created = client.clone().create(request).await.expect("the object is valid");
         let object = convert::value_from_struct(created.into_inner().object.unwrap_or_default());

@@ -10,8 +10,10 @@ const ROOT: &str = "../../proto";
 pub(crate) fn compile() -> Result<FileDescriptorSet, Box<dyn Error>> {
     println!("cargo:rerun-if-changed={ROOT}");
     let mut files = Vec::new();
-    for entry in fs::read_dir(format!("{ROOT}/skep/v1"))? {
-        files.push(entry?.path());
+    for directory in ["skep/v1", "skep/v1/internal"] {
+        for entry in fs::read_dir(format!("{ROOT}/{directory}"))? {
+            files.push(entry?.path());
+        }
     }
     files.retain(|file| file.extension().is_some_and(|extension| extension == "proto"));
     files.sort();

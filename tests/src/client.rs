@@ -50,6 +50,7 @@ impl Client {
         let request = CreateRequest {
             object: convert::struct_from_value(config_map(name, text)),
             options: Some(options(name)),
+            ..CreateRequest::default()
         };
         let response = self.servers[server].clone().create(request).await?.into_inner();
         Ok(revision(&document(response.object)))
@@ -69,6 +70,7 @@ impl Client {
         let request = UpdateRequest {
             object: convert::struct_from_value(config_map(name, text)),
             options: Some(options(request_id)),
+            ..UpdateRequest::default()
         };
         let response = self.servers[server].clone().update(request).await?.into_inner();
         Ok(revision(&document(response.object)))
@@ -85,8 +87,7 @@ impl Client {
                 namespace: "default".to_owned(),
                 name: name.to_owned(),
             }),
-            stale_ok: false,
-            managed_fields: false,
+            ..GetRequest::default()
         };
         let response = self.servers[server].clone().get(request).await?.into_inner();
         Ok(document(response.object))

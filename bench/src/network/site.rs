@@ -123,6 +123,7 @@ impl Site {
         let request = UpdateRequest {
             object: convert::struct_from_value(document),
             options: None,
+            ..UpdateRequest::default()
         };
         self.runtime
             .block_on(self.api.clone().update(request))

@@ -106,6 +106,7 @@ async fn create(mut client: Cluster, number: usize) -> Result<(), Status> {
     let request = CreateRequest {
         object: convert::struct_from_value(object(number)),
         options: Some(options),
+        ..CreateRequest::default()
     };
     let mut tries = 0;
     loop {

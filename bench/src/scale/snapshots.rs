@@ -104,6 +104,7 @@ async fn write(client: Cluster, stop: Arc<AtomicBool>) -> Spans {
             let create = CreateRequest {
                 object,
                 options: None,
+                ..CreateRequest::default()
             };
             client.create(create).await.expect("the object is made");
             let mut version = 0;
@@ -114,6 +115,7 @@ async fn write(client: Cluster, stop: Arc<AtomicBool>) -> Spans {
                 let update = UpdateRequest {
                     object,
                     options: None,
+                    ..UpdateRequest::default()
                 };
                 // A server may be unreachable for a moment: retries count towards the duration of a write.
                 while let Err(status) = client.update(update.clone()).await {

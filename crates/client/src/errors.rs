@@ -201,6 +201,9 @@ fn describe_status(status: &Status) -> String {
         }
         text.push_str(&cause.message);
     }
+    if detail.causes_omitted > 0 {
+        text.push_str(&format!("{bullet}and {} more", detail.causes_omitted));
+    }
     text
 }
 

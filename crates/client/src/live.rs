@@ -68,6 +68,7 @@ pub async fn merge(ctx: &Context, id: &ResourceId, subresource: &str, patch: Val
         patch: Some(proto_from_value(patch)),
         subresource: subresource.to_owned(),
         options: Some(write_options(Validation::Strict, false)),
+        ..PatchRequest::default()
     };
     Ok(is_changed(
         ctx,
@@ -96,6 +97,7 @@ pub async fn edit(
         let request = UpdateRequest {
             object: struct_from_value(after),
             options,
+            ..UpdateRequest::default()
         };
         match ctx.client().await?.update(request).await {
             Ok(answer) => return Ok(is_changed(ctx, answer.into_inner())),

@@ -64,7 +64,7 @@ impl Listing {
             field_selector: self.field_selector.clone(),
             limit: PAGE_OBJECTS_MAX,
             r#continue: next,
-            stale_ok: false,
+            ..ListRequest::default()
         }
     }
 
@@ -169,8 +169,7 @@ pub async fn list<R: Resource>(ctx: &Context) -> anyhow::Result<Vec<R>> {
 pub async fn get(ctx: &Context, id: &ResourceId) -> anyhow::Result<Value> {
     let request = GetRequest {
         r#ref: Some(id.to_ref()),
-        stale_ok: false,
-        managed_fields: false,
+        ..GetRequest::default()
     };
     let answer = ctx.client().await?.get(request).await?.into_inner();
     Ok(value_from_struct(answer.object.unwrap_or_default()))
@@ -218,8 +217,8 @@ pub async fn with_managed_fields(ctx: &Context, kind: Kind, object: &Value) -> a
     let header = Header::of(object);
     let request = GetRequest {
         r#ref: Some(ResourceId::new(kind, header.namespace(), header.name()).to_ref()),
-        stale_ok: false,
         managed_fields: true,
+        ..GetRequest::default()
     };
     let answer = ctx.client().await?.get(request).await?.into_inner();
     Ok(value_from_struct(answer.object.unwrap_or_default()))
@@ -232,8 +231,7 @@ pub async fn with_managed_fields(ctx: &Context, kind: Kind, object: &Value) -> a
 pub async fn describe(ctx: &Context, id: &ResourceId) -> anyhow::Result<String> {
     let request = GetRequest {
         r#ref: Some(id.to_ref()),
-        stale_ok: false,
-        managed_fields: false,
+        ..GetRequest::default()
     };
     Ok(ctx.client().await?.describe(request).await?.into_inner().text)
 }

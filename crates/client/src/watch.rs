@@ -37,7 +37,9 @@ impl Changes {
             match self.try_next(ctx).await {
                 Ok(Some(event)) => {
                     self.retries.reset();
-                    self.request.resource_version.clone_from(&event.resource_version);
+                    if !event.existing {
+                        self.request.resource_version.clone_from(&event.resource_version);
+                    }
                     if event.r#type() != Type::Bookmark {
                         return Ok(event);
                     }

@@ -19,6 +19,7 @@ pub fn write_options(validation: impl Into<Validation>, dry_run: impl Into<bool>
         dry_run: dry_run.into(),
         request_id: request_id(),
         field_manager: FIELD_MANAGER.to_owned(),
+        ..WriteOptions::default()
     }
 }
 
@@ -65,6 +66,7 @@ pub async fn create(ctx: &Context, document: Value, options: WriteOptions) -> an
     let request = CreateRequest {
         object: struct_from_value(document),
         options: Some(options),
+        ..CreateRequest::default()
     };
     Ok(Written::from_response(
         ctx,

@@ -67,6 +67,7 @@ pub(crate) async fn request(ctx: &Context, manifests: Vec<Value>) -> anyhow::Res
     let request = PlanRequest {
         objects: manifests.into_iter().filter_map(struct_from_value).collect(),
         validation: Validation::Strict.into(),
+        ..PlanRequest::default()
     };
     Ok(ctx.client().await?.plan(request).await?.into_inner())
 }
@@ -238,6 +239,7 @@ mod tests {
             after: "3".to_owned(),
         };
         let plan = PlanResponse {
+            is_shortened: false,
             objects: vec![
                 PlannedObject {
                     r#ref: object("Deployment", "web"),

@@ -100,6 +100,7 @@ pub(crate) async fn check_admission(
     options: WriteOptions,
 ) -> anyhow::Result<()> {
     let request = CreateRequest {
+        object_json: String::new(),
         object: struct_from_value(object.clone()),
         options: Some(WriteOptions {
             dry_run: true,

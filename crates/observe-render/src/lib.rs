@@ -8,7 +8,7 @@ mod cells;
 mod describe;
 mod table;
 
-pub use describe::{describe, describe_with_usage, related};
+pub use describe::{describe, describe_with_usage, related, waits};
 pub use table::Layout;
 
 /// An object's row in a table and its description, as the API renders them.

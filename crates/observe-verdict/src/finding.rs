@@ -108,6 +108,31 @@ impl Finding {
         id.trim_end().to_owned()
     }
 
+    /// The finding as gRPC sends it.
+    pub fn to_message(&self) -> skep_proto::Finding {
+        let severity = match self.severity {
+            Severity::Critical => skep_proto::finding::Severity::Critical,
+            Severity::Warning => skep_proto::finding::Severity::Warning,
+        };
+        let text = |time: Option<Time>| time.map_or_default(|time| time.to_string());
+        skep_proto::Finding {
+            id: self.id(),
+            code: self.code.clone(),
+            severity: severity.into(),
+            subject: self.subject.clone(),
+            r#ref: self.object.as_ref().map(|(kind, key)| skep_proto::ObjectRef {
+                kind: kind.as_str().to_owned(),
+                namespace: key.namespace.clone(),
+                name: key.name.clone(),
+            }),
+            since: text(self.since),
+            problem: self.problem.clone(),
+            remedy: self.remedy.clone(),
+            caused_by: self.caused_by.clone(),
+            silenced_until: text(self.silenced_until),
+        }
+    }
+
     /// The name of the receiver that it is about.
     pub(crate) fn receiver(&self) -> Option<&str> {
         self.subject

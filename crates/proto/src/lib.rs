@@ -9,6 +9,7 @@ mod id;
 pub mod pod_messages;
 pub mod request;
 mod resource;
+mod rollouts;
 
 #[expect(missing_docs, clippy::all, reason = "generated code")]
 mod generated {
@@ -22,6 +23,9 @@ pub use id::{ResourceId, qualified_singular};
 
 /// Encoded descriptors of every skep service, for gRPC reflection.
 pub const FILE_DESCRIPTOR_SET: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/skep.v1.bin"));
+
+/// The services for users' programs: those of the files that are not in `proto/skep/v1/internal`.
+pub const PUBLIC_SERVICES: [&str; 3] = ["skep.v1.Cluster", "skep.v1.Metrics", "skep.v1.Access"];
 
 /// The longest listing of a base, see [`ArchiveForm::Base`].
 pub const LISTING_BYTES_MAX: usize = 32_000_000;

@@ -35,7 +35,7 @@ pub use change::{Change, ChangeType};
 pub use complete::{document, remove_additions};
 pub use error::{ApiError, Cause, Details};
 pub use present::FrameCache;
-pub use router::{Operation, serve};
+pub use router::{ErrorEncoding, Operation, serve};
 
 /// An HTTP response, with the body type that gRPC responses on the same port have.
 pub type Response = http::Response<tonic::body::Body>;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use http::{HeaderValue, Method, Request, StatusCode, header::CONTENT_TYPE, request::Parts};
+use http::{HeaderMap, HeaderValue, Method, Request, StatusCode, header::CONTENT_TYPE, request::Parts};
 use http_body_util::Full;
 use serde_json::json;
 use skep_access::{Attributes, token::ISSUER};
@@ -33,18 +33,38 @@ pub struct Operation {
 
 /// Answers a request of the Kubernetes API.
 pub async fn serve(backend: Arc<dyn Backend>, request: Request<Body>) -> (Operation, Response) {
-    let prefers_protobuf = media::prefers_protobuf(request.headers());
-    let (operation, mut answer) = route(backend, request).await;
-    if let Some(response::Status(status)) = answer.extensions_mut().remove()
-        && prefers_protobuf
-        && let Ok(encoded) = protobuf::encode("v1", "Status", &status)
-    {
-        *answer.body_mut() = Body::new(Full::new(Bytes::from(encoded)));
-        answer
-            .headers_mut()
-            .insert(CONTENT_TYPE, HeaderValue::from_static(protobuf::MEDIA_TYPE));
+    let encoding = ErrorEncoding::preferred_by(request.headers());
+    let (operation, answer) = route(backend, request).await;
+    (operation, encoding.apply(answer))
+}
+
+/// The encoding in which a client wants a `Status`.
+#[derive(Clone, Copy, Debug)]
+pub struct ErrorEncoding {
+    is_protobuf: bool,
+}
+
+impl ErrorEncoding {
+    /// By a request's `Accept`.
+    pub fn preferred_by(headers: &HeaderMap) -> Self {
+        Self {
+            is_protobuf: media::prefers_protobuf(headers),
+        }
     }
-    (operation, answer)
+
+    /// Encodes an answer anew if it is a `Status`.
+    pub fn apply(self, mut answer: Response) -> Response {
+        if let Some(response::Status(status)) = answer.extensions_mut().remove()
+            && self.is_protobuf
+            && let Ok(encoded) = protobuf::encode("v1", "Status", &status)
+        {
+            *answer.body_mut() = Body::new(Full::new(Bytes::from(encoded)));
+            answer
+                .headers_mut()
+                .insert(CONTENT_TYPE, HeaderValue::from_static(protobuf::MEDIA_TYPE));
+        }
+        answer
+    }
 }
 
 async fn route(backend: Arc<dyn Backend>, request: Request<Body>) -> (Operation, Response) {

@@ -73,6 +73,7 @@ impl Failure {
             message: self.message(),
             r#ref: self.object(),
             causes: self.causes(),
+            causes_omitted: 0,
         }
     }
 

@@ -55,6 +55,7 @@ pub(crate) async fn run(args: AdviseArgs, ctx: &Context) -> anyhow::Result<ExitC
         namespace: if args.all_namespaces { "" } else { ctx.namespace() }.to_owned(),
         kind: kind.to_owned(),
         name: name.to_owned(),
+        ..AdviseRequest::default()
     };
     let documents = ctx.metrics().await?.advise(request).await?.into_inner().advice;
     let all: Vec<Advice> =

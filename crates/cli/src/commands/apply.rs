@@ -63,6 +63,7 @@ pub(super) struct MergeArgs {
 impl MergeArgs {
     pub(super) fn request(&self, document: &Document, options: WriteOptions) -> ApplyRequest {
         ApplyRequest {
+            object_json: String::new(),
             object: struct_from_value(document.value.clone()),
             options: Some(WriteOptions {
                 field_manager: self.field_manager.clone(),
@@ -188,6 +189,7 @@ async fn apply_plan(
         objects: objects.collect(),
         options: Some(args.options()),
         revision: revision.to_owned(),
+        ..ApplyPlanRequest::default()
     };
     let response = ctx.client().await?.apply_plan(request).await?.into_inner();
     Ok(response

@@ -117,6 +117,7 @@ async fn patch_one(
         patch: Some(proto_from_value(patch.clone())),
         subresource: args.subresource.clone().unwrap_or_default(),
         options: Some(write_options(Validate::Strict, args.dry_run.dry_run)),
+        ..PatchRequest::default()
     };
     Ok(Written::from_response(
         ctx,

@@ -63,6 +63,7 @@ pub(crate) async fn run(args: PlanArgs, ctx: &Context) -> anyhow::Result<ExitCod
             .filter_map(|document| struct_from_value(document.value))
             .collect(),
         validation: Validation::from(args.validate.validate).into(),
+        ..PlanRequest::default()
     };
     let plan = ctx.client().await?.plan(request).await?.into_inner();
     output::write(&plan::text(&plan))?;

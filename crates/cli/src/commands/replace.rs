@@ -80,6 +80,7 @@ async fn replace(args: &ReplaceArgs, mut document: Document, ctx: &Context) -> a
         let request = UpdateRequest {
             object: struct_from_value(document.value),
             options: Some(options()),
+            ..UpdateRequest::default()
         };
         let response = ctx
             .client()

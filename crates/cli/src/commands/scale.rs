@@ -84,6 +84,7 @@ async fn scale(args: &ScaleArgs, ctx: &Context, id: &ResourceId) -> anyhow::Resu
         patch: Some(proto_from_value(patch)),
         subresource: "scale".to_owned(),
         options: Some(write_options(Validate::Strict, args.dry_run.dry_run)),
+        ..PatchRequest::default()
     };
     Written::from_response(ctx, ctx.client().await?.patch(request).await?.into_inner());
     Ok(())

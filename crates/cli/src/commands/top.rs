@@ -169,6 +169,7 @@ impl Common {
             name: self.name.clone().unwrap_or_default(),
             label_selector: self.selector.clone().unwrap_or_default(),
             field_selector: self.field_selector.clone().unwrap_or_default(),
+            ..UsageQuery::default()
         }
     }
 

@@ -122,6 +122,7 @@ pub(crate) async fn heal_chart(
     authority::check(ctx, consent, &records, &Vec::from_iter(intents)).await?;
     for (document, _) in &drifted {
         let request = ApplyRequest {
+            object_json: String::new(),
             object: struct_from_value(owned(document)),
             options: Some(WriteOptions {
                 field_manager: "helm".to_owned(),

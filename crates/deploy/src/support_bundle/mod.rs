@@ -244,7 +244,7 @@ pub async fn summary(ctx: &Context) -> anyhow::Result<Value> {
     let answer = ctx
         .metrics()
         .await?
-        .summary(SummaryRequest {})
+        .summary(SummaryRequest::default())
         .await?
         .into_inner();
     Ok(value_from_struct(answer.summary.unwrap_or_default()))

@@ -49,6 +49,7 @@ pub(super) async fn update(ctx: &Context, claim: PersistentVolumeClaim) -> anyho
     let request = UpdateRequest {
         object: Some(convert::to_struct(&claim.into())),
         options: Some(write_options(Validation::Strict, false)),
+        ..UpdateRequest::default()
     };
     ctx.client().await?.update(request).await?;
     Ok(())

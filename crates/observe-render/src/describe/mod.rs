@@ -39,6 +39,7 @@ use skep_controllers::{Evictions, Replicated, Settings};
 use skep_net_gateway::GatewayKind;
 use skep_proto::{RouteTraffic, TopRow};
 use skep_state::State;
+pub use waiting::waits;
 
 use super::cells::NONE;
 

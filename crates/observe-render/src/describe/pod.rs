@@ -44,7 +44,7 @@ pub(super) fn pod(page: &mut Page, state: &State, pod: &Pod, evictions: &Evictio
     page.field_if(0, "Reason", &status.reason);
     page.field_if(0, "Message", &status.message);
     page.field_if(0, "Eviction", evictions.forecast(pod).unwrap_or_default());
-    let waits = waiting::pod(state, pod, now);
+    let waits = waiting::messages(waiting::pod(state, pod, now));
     if !waits.is_empty() {
         page.list(0, "Waiting for", waits);
     }

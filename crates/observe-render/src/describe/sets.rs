@@ -39,7 +39,7 @@ pub(super) fn stateful_set(page: &mut Page, state: &State, set: &StatefulSet, no
     page.field_if(0, "Update Revision", &status.update_revision);
     pods_status(page, state, meta);
     rollout(page, set);
-    waits(page, waiting::stateful_set(state, set, now));
+    waits(page, waiting::messages(waiting::stateful_set(state, set, now)));
     template(page, &spec.template);
     super::storage::claim_templates(page, spec);
     conditions(page, &status.conditions);
@@ -80,7 +80,7 @@ pub(super) fn daemon_set(page: &mut Page, state: &State, set: &DaemonSet, now: T
     }
     pods_status(page, state, meta);
     rollout(page, set);
-    waits(page, waiting::daemon_set(state, set, now));
+    waits(page, waiting::messages(waiting::daemon_set(state, set, now)));
     template(page, &spec.template);
     conditions(page, &status.conditions);
 }

@@ -138,7 +138,7 @@ fn http_probe() -> Probe {
 
 /// The reasons why the pod waits, one line each.
 fn waits(state: &State, pod: &Pod) -> String {
-    waiting::pod(state, pod, at(60)).join("\n")
+    waiting::messages(waiting::pod(state, pod, at(60))).join("\n")
 }
 
 fn bound(name: &str) -> PodBuilder {
@@ -539,7 +539,7 @@ fn a_rollout_that_is_stuck_reports_it() {
         pod web-2-a, which waits for the image "busybox:1" of container "main": no such image: web:v2
         2 new pods to be created, as maxSurge and maxUnavailable allow
         3 old pods to end"#]]
-    .assert_eq(&waiting::deployment(&state, &web, at(60)).join("\n"));
+    .assert_eq(&waiting::messages(waiting::deployment(&state, &web, at(60))).join("\n"));
 }
 
 #[test]
@@ -550,7 +550,7 @@ fn a_paused_rollout_reports_how_to_go_on() {
         the rollout to be resumed: `skep rollout resume deployment/web`
         pod web-2-a, which waits for the image "busybox:1" of container "main": no such image: web:v2
         3 old pods to end"#]]
-    .assert_eq(&waiting::deployment(&state(objects), &web, at(60)).join("\n"));
+    .assert_eq(&waiting::messages(waiting::deployment(&state(objects), &web, at(60))).join("\n"));
 }
 
 #[test]
@@ -561,7 +561,7 @@ fn pods_that_are_ready_wait_for_min_ready_seconds() {
     web.status.replicas = 2;
     let state = state([node("a").object(), of("web-a"), of("web-b")]);
     expect!["2 pods such as web-a, which wait for minReadySeconds (90s) to pass: 30s to go"]
-        .assert_eq(&waiting::replica_set(&state, &web, at(60)).join("\n"));
+        .assert_eq(&waiting::messages(waiting::replica_set(&state, &web, at(60))).join("\n"));
 }
 
 #[test]
@@ -572,9 +572,9 @@ fn a_finished_rollout_waits_for_nothing() {
         web.status.updated_replicas,
         web.status.available_replicas,
     ) = (3, 3, 3);
-    assert!(waiting::deployment(&state(objects), &web, at(60)).is_empty());
+    assert!(waiting::messages(waiting::deployment(&state(objects), &web, at(60))).is_empty());
     web.metadata.generation = 2;
-    let words = waiting::deployment(&state([]), &web, at(60)).join("");
+    let words = waiting::messages(waiting::deployment(&state([]), &web, at(60))).join("");
     assert_eq!(words, "the deployment controller to take up the newest change");
 }
 

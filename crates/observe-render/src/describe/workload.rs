@@ -43,7 +43,7 @@ pub(super) fn deployment(page: &mut Page, state: &State, deployment: &Deployment
         page.field(0, "Paused", "true");
     }
     rollout(page, deployment);
-    let waits = waiting::deployment(state, deployment, now);
+    let waits = waiting::messages(waiting::deployment(state, deployment, now));
     if !waits.is_empty() {
         page.list(0, "Waiting for", waits);
     }
@@ -110,7 +110,7 @@ pub(super) fn replica_set(page: &mut Page, state: &State, replica_set: &ReplicaS
         ),
     );
     pods_status(page, state, meta);
-    let waits = waiting::replica_set(state, replica_set, now);
+    let waits = waiting::messages(waiting::replica_set(state, replica_set, now));
     if !waits.is_empty() {
         page.list(0, "Waiting for", waits);
     }

@@ -2,4 +2,5 @@
 
 mod error_messages;
 mod pod_messages;
+mod reference;
 mod released_calls;

@@ -54,6 +54,7 @@ pub(crate) fn usage(call: &Call, kind: Kind) -> Result<Response> {
         name: call.key.name.clone(),
         label_selector: call.query.text("labelSelector").to_owned(),
         field_selector: call.fields.clone(),
+        ..UsageQuery::default()
     };
     Presenter::negotiate(call)?.value(StatusCode::OK, call.backend.usage(kind, &query)?)
 }

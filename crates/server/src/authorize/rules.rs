@@ -54,6 +54,16 @@ const RULES: &[(&str, &str, Audience)] = &[
     ),
     ("skep.v1.WhatIf", "Predict", Audience::Authenticated),
     ("skep.v1.WhatIf", "*", Audience::Authenticated),
+    (
+        "grpc.reflection.v1.ServerReflection",
+        "*",
+        Audience::Authenticated,
+    ),
+    (
+        "grpc.reflection.v1alpha.ServerReflection",
+        "*",
+        Audience::Authenticated,
+    ),
     ("grpc.health.v1.Health", "*", Audience::Anybody),
 ];
 

@@ -120,7 +120,7 @@ impl Query<'_> {
         let request = self.rpc(GetRequest {
             r#ref: Some(self.object()),
             stale_ok: true,
-            managed_fields: false,
+            ..GetRequest::default()
         });
         Ok(self
             .dashboard
@@ -136,7 +136,7 @@ impl Query<'_> {
         let answer = self
             .dashboard
             .metrics
-            .summary(self.rpc(SummaryRequest {}))
+            .summary(self.rpc(SummaryRequest::default()))
             .await?;
         let document = convert::value_from_struct(answer.into_inner().summary.unwrap_or_default());
         let summary: Status =

@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use skep_access::{Attributes, Caller, Reach};
-use skep_api::{Kind, Object, Struct, convert, explain};
-use skep_grpc::cluster_server::Cluster;
+use futures::stream::BoxStream;
+use skep_access::{Attributes, Caller};
+use skep_api::{Kind, Object, explain};
+use skep_grpc::{cluster_server::Cluster, status::shorten};
 use skep_pki::Identity;
 use skep_proto::{
     ApiResourcesRequest, ApiResourcesResponse, ApplyPlanRequest, ApplyPlanResponse, ApplyRequest,
@@ -12,13 +13,13 @@ use skep_proto::{
     EvictRequest, EvictResponse, ExecInput, ExecOutput, ExplainRequest, ExplainResponse, GetRequest,
     GetResponse, InfoRequest, InfoResponse, ListRequest, ListResponse, LogChunk, LogsRequest, PatchRequest,
     PlanRebalanceRequest, PlanRebalanceResponse, PlanRequest, PlanResponse, ResolveRequest, ResolveResponse,
-    TableResponse, UpdateRequest, WatchEvent, WatchRequest, WriteResponse,
+    Rollout, TableResponse, UpdateRequest, WatchEvent, WatchRequest, WriteResponse,
 };
 use skep_state::State;
-use tokio_stream::{StreamExt as _, wrappers::ReceiverStream};
+use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::{RpcResult, answer, writes};
+use super::{RpcResult, answer, exec, plans, writes};
 use crate::{
     authorize::{Authorizer, caller, of_list, of_pod, of_stream, of_table, restricted_description},
     clock::now,
@@ -27,12 +28,15 @@ use crate::{
     membership::Membership,
     network::{Network, requests_for},
     outbound::conversion,
-    read::{self, Reader},
+    read::{self, ANSWER_BYTES_MAX, Budget, Document, Reader},
     replica::Replica,
     streams::{self, Streams},
     usage::Usage,
     write::{self, Writer},
 };
+
+const WAITS_MAX: usize = 100;
+const WAIT_BYTES_MAX: usize = 4096;
 
 /// `skep.v1.Cluster`.
 #[derive(Clone)]
@@ -75,15 +79,6 @@ impl ClusterService {
         Ok(kind)
     }
 
-    /// A plan authorizes each object by itself, and forecasts the whole cluster even if all of them are refused.
-    fn screen_plan<T>(&self, request: &Request<T>, objects: &[Struct]) -> Result<(), Failure> {
-        self.authorizer
-            .require_reach(&caller(request.extensions()).user, Reach::Reads)?;
-        objects
-            .iter()
-            .try_for_each(|object| writes::check_keys(&convert::value_from_struct(object.clone())))
-    }
-
     /// For answers that may name objects of these kinds in any namespace.
     fn authorize_everywhere<T>(&self, request: &Request<T>, kinds: &[Kind]) -> Result<(), Failure> {
         let caller = caller(request.extensions());
@@ -98,7 +93,7 @@ impl ClusterService {
 impl Cluster for ClusterService {
     type WatchStream = ReceiverStream<Result<WatchEvent, Status>>;
     type LogsStream = ReceiverStream<Result<LogChunk, Status>>;
-    type ExecStream = ReceiverStream<Result<ExecOutput, Status>>;
+    type ExecStream = BoxStream<'static, Result<ExecOutput, Status>>;
 
     async fn apply(&self, request: Request<ApplyRequest>) -> RpcResult<WriteResponse> {
         answer(writes::apply(&self.writer, &caller(request.extensions()), request.into_inner()).await)
@@ -125,13 +120,11 @@ impl Cluster for ClusterService {
     }
 
     async fn plan(&self, request: Request<PlanRequest>) -> RpcResult<PlanResponse> {
-        self.screen_plan(&request, &request.get_ref().objects)?;
-        answer(write::plan(&self.writer, &caller(request.extensions()), request.into_inner()).await)
+        answer(plans::plan(&self.writer, &caller(request.extensions()), request.into_inner()).await)
     }
 
     async fn apply_plan(&self, request: Request<ApplyPlanRequest>) -> RpcResult<ApplyPlanResponse> {
-        self.screen_plan(&request, &request.get_ref().objects)?;
-        answer(write::apply_plan(&self.writer, &caller(request.extensions()), request.into_inner()).await)
+        answer(plans::apply(&self.writer, &caller(request.extensions()), request.into_inner()).await)
     }
 
     async fn plan_rebalance(
@@ -139,19 +132,26 @@ impl Cluster for ClusterService {
         request: Request<PlanRebalanceRequest>,
     ) -> RpcResult<PlanRebalanceResponse> {
         self.authorize_everywhere(&request, &[Kind::Pod, Kind::Node])?;
-        answer(write::plan_rebalance(&self.replica).await)
+        let mut plan = write::plan_rebalance(&self.replica).await?;
+        let mut budget = Budget::new(ANSWER_BYTES_MAX);
+        plan.omitted = budget.keep(&mut plan.moves) + budget.keep(&mut plan.held);
+        Ok(Response::new(plan))
     }
 
     async fn get(&self, request: Request<GetRequest>) -> RpcResult<GetResponse> {
         let (_, object) = self
             .find(&caller(request.extensions()), request.get_ref())
             .await?;
-        let object = if request.get_ref().managed_fields {
-            convert::struct_from_value(object.to_value())
+        let encoding = request.get_ref().encoding();
+        let Document { object, json } = if request.get_ref().managed_fields {
+            Document::with_managers(&object, encoding)
         } else {
-            Some(convert::to_struct(&object))
+            Document::of(&object, encoding)
         };
-        Ok(Response::new(GetResponse { object }))
+        Ok(Response::new(GetResponse {
+            object,
+            object_json: json,
+        }))
     }
 
     async fn list(&self, request: Request<ListRequest>) -> RpcResult<ListResponse> {
@@ -191,7 +191,18 @@ impl Cluster for ClusterService {
             _ => Vec::new(),
         };
         let usage = crate::usage::usage_of(&self.usage, &object);
-        let text = restricted_description(&state, &caller, &object).unwrap_or_else(|| {
+        let restricted = restricted_description(&state, &caller, &object);
+        let is_restricted = restricted.is_some();
+        let mut waits = if is_restricted {
+            Vec::new()
+        } else {
+            skep_observe_render::waits(&state, &object, now())
+        };
+        waits.truncate(WAITS_MAX);
+        waits
+            .iter_mut()
+            .for_each(|wait| shorten(&mut wait.message, WAIT_BYTES_MAX));
+        let mut text = restricted.unwrap_or_else(|| {
             skep_observe_render::describe_with_usage(
                 &self.replica.settings,
                 &state,
@@ -201,7 +212,13 @@ impl Cluster for ClusterService {
                 now(),
             )
         });
-        Ok(Response::new(DescribeResponse { text }))
+        shorten(&mut text, ANSWER_BYTES_MAX);
+        Ok(Response::new(DescribeResponse {
+            text,
+            rollout: Rollout::of(&object),
+            waits,
+            is_restricted,
+        }))
     }
 
     async fn logs(&self, request: Request<LogsRequest>) -> RpcResult<Self::LogsStream> {
@@ -225,8 +242,7 @@ impl Cluster for ClusterService {
                 .try_for_each(|permission| self.authorizer.authorize(&caller, permission))?;
             dynamic_admission::connect(&self.streams, &caller, input).await?;
         }
-        let inputs: streams::Inputs = Box::pin(tokio_stream::once(Ok(first)).chain(rest));
-        streams::exec(&self.streams, inputs).await.map(Response::new)
+        exec::open(&self.streams, first, rest).await.map(Response::new)
     }
 
     async fn api_resources(&self, _: Request<ApiResourcesRequest>) -> RpcResult<ApiResourcesResponse> {
@@ -236,10 +252,9 @@ impl Cluster for ClusterService {
     async fn explain(&self, request: Request<ExplainRequest>) -> RpcResult<ExplainResponse> {
         let request = request.into_inner();
         let text = explain::explain_in(self.replica.view().catalog(), &request.path, request.recursive);
-        answer(
-            text.map(|text| ExplainResponse { text })
-                .map_err(|error| Failure::BadRequest(error.to_string())),
-        )
+        let mut text = text.map_err(|error| Failure::BadRequest(error.to_string()))?;
+        shorten(&mut text, ANSWER_BYTES_MAX);
+        Ok(Response::new(ExplainResponse { text }))
     }
 
     async fn resolve(&self, request: Request<ResolveRequest>) -> RpcResult<ResolveResponse> {

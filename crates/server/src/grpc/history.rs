@@ -7,10 +7,10 @@ use skep_api::{Kind, Object, Time, convert};
 use skep_grpc::history_server;
 use skep_observe_history::{Query, Scope};
 use skep_proto::{
-    ChangesRequest, ChangesResponse, DescribeResponse, GetResponse, ListResponse, ObjectRef, PastGetRequest,
-    PastListRequest, TableResponse,
+    ChangesRequest, ChangesResponse, DescribeResponse, GetResponse, ListRequest, ListResponse, ObjectRef,
+    PastGetRequest, PastListRequest, TableResponse,
 };
-use skep_server_rest::{Page, Paging};
+use skep_server_rest::Page;
 use skep_state::State;
 use tonic::{Request, Response, Status};
 
@@ -49,6 +49,7 @@ impl history_server::History for HistoryService {
         let past = object(self, request).await?;
         Ok(Response::new(GetResponse {
             object: Some(convert::to_struct(&past.found)),
+            ..GetResponse::default()
         }))
     }
 
@@ -58,21 +59,26 @@ impl history_server::History for HistoryService {
         let text = restricted_description(&self.replica.view(), &caller, &found).unwrap_or_else(|| {
             skep_observe_render::describe(&self.replica.settings, &state, &found, &[], at)
         });
-        Ok(Response::new(DescribeResponse { text }))
+        Ok(Response::new(DescribeResponse {
+            text,
+            ..DescribeResponse::default()
+        }))
     }
 
     async fn list(&self, request: Request<PastListRequest>) -> RpcResult<ListResponse> {
-        let (_, page) = page(self, request).await?.found;
-        Ok(Response::new(read::list_response(page)))
+        let (_, mut page, list) = page(self, request).await?.found;
+        Ok(Response::new(read::list_response(&mut page, &list)))
     }
 
     async fn table(&self, request: Request<PastListRequest>) -> RpcResult<TableResponse> {
         let Past {
             at,
             state,
-            found: (kind, page),
+            found: (kind, mut page, list),
         } = page(self, request).await?;
-        Ok(Response::new(read::table_response(&state, kind, page, at)))
+        Ok(Response::new(read::table_response(
+            &state, kind, &mut page, &list, at,
+        )))
     }
 
     async fn changes(&self, request: Request<ChangesRequest>) -> RpcResult<ChangesResponse> {
@@ -166,7 +172,7 @@ async fn object(
 async fn page(
     service: &HistoryService,
     request: Request<PastListRequest>,
-) -> Result<Past<(Kind, Page)>, Failure> {
+) -> Result<Past<(Kind, Page, ListRequest)>, Failure> {
     let caller = caller(request.extensions());
     let PastListRequest { at_millis, list } = request.into_inner();
     let list = list.unwrap_or_default();
@@ -188,16 +194,11 @@ async fn page(
     )?;
     let at = Time::from_millis(at_millis).min(now());
     let state = service.history.state_at(&caller.user, at).await?;
-    let paging = Paging {
-        limit: list.limit as usize,
-        token: &list.r#continue,
-        revision: None,
-    };
     // Not the pages of `Reader`: a state without the values of Secrets must not continue a list of the present.
-    let page = read::page(&Pages::default(), &state, &filter, paging)?;
+    let page = read::page(&Pages::default(), &state, &filter, read::paging(&list))?;
     Ok(Past {
         at,
         state,
-        found: (filter.kind, page),
+        found: (filter.kind, page, list),
     })
 }

@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use skep_access::Attributes;
+use skep_access::{Attributes, allows};
 use skep_api::{Kind, ObjectKey, Struct};
 use skep_grpc::metrics_server::Metrics;
 use skep_observe_metrics::advice;
+use skep_observe_verdict::Finding;
 use skep_proto::{
     AdviseRequest, AdviseResponse, PingRequest, PingResponse, SummaryRequest, SummaryResponse, TopResponse,
     UsageQuery,
@@ -16,11 +17,13 @@ use crate::{
     authorize::caller,
     failure::Failure,
     metrics::Monitor,
-    read::kind_named,
+    read::{Budget, kind_named},
     streams::{self, Streams},
     usage::queries,
-    verdict::SUMMARIZED,
+    verdict::{SUMMARIZED, Verdict},
 };
+
+const FINDINGS_BYTES_MAX: usize = 2 << 20;
 
 /// `skep.v1.Metrics`.
 #[derive(Clone)]
@@ -39,8 +42,39 @@ impl MetricsService {
     fn top(&self, kind: Kind, request: &Request<UsageQuery>) -> Result<Response<TopResponse>, Status> {
         let query = request.get_ref();
         self.authorize(request, &read_usage(kind, &queries::key(kind, query)))?;
-        let rows = queries::top_rows(&self.monitor.usage, kind, query)?;
-        Ok(Response::new(TopResponse { rows }))
+        let (rows, r#continue) = queries::top_rows(&self.monitor.usage, kind, query)?;
+        Ok(Response::new(TopResponse { rows, r#continue }))
+    }
+
+    /// The findings about the objects of a namespace that the caller may list.
+    async fn findings_in(&self, request: &Request<SummaryRequest>) -> Result<Vec<Finding>, Failure> {
+        let namespace = &request.get_ref().namespace;
+        let list = |kind| Attributes::collection("list", kind, namespace);
+        self.authorize(request, &list(Kind::Pod))?;
+        // The findings of a site's copy do not know their objects.
+        self.monitor.replica.check_is_live()?;
+        let key = ObjectKey::cluster(namespace);
+        if self
+            .monitor
+            .replica
+            .view()
+            .object(Kind::Namespace, &key)
+            .is_none()
+        {
+            return Err(Failure::NotFound(Kind::Namespace, key));
+        }
+        let user = caller(request.extensions()).user;
+        let Verdict {
+            state, mut findings, ..
+        } = self.monitor.judge.verdict().await;
+        findings.retain(|finding| {
+            let subject = finding.object.as_ref();
+            subject
+                .is_some_and(|(kind, key)| key.namespace == *namespace && allows(&state, &user, &list(*kind)))
+        });
+        // It names a machine's fault.
+        findings.iter_mut().for_each(|finding| finding.caused_by.clear());
+        Ok(findings)
     }
 
     fn advised_kinds(&self, name: &str) -> Result<Vec<Kind>, Failure> {
@@ -71,27 +105,45 @@ impl Metrics for MetricsService {
             namespace,
             kind,
             name,
+            limit,
+            r#continue,
         } = request.get_ref().clone();
         self.authorize(&request, &read_usage(Kind::Pod, &ObjectKey::new(&namespace, "")))?;
         let query = UsageQuery {
             namespace,
             name,
+            limit,
+            r#continue,
             ..UsageQuery::default()
         };
-        let mut advice = Vec::new();
-        for kind in self.advised_kinds(&kind)? {
-            self.authorize(&request, &read(kind, &queries::key(kind, &query)))?;
-            advice.extend(queries::advice(&self.monitor.usage, kind, &query)?);
+        let kinds = self.advised_kinds(&kind)?;
+        for kind in &kinds {
+            self.authorize(&request, &read(*kind, &queries::key(*kind, &query)))?;
         }
-        Ok(Response::new(AdviseResponse { advice }))
+        let (advice, r#continue) = queries::advice(&self.monitor.usage, &kinds, &query)?;
+        Ok(Response::new(AdviseResponse { advice, r#continue }))
     }
 
     async fn summary(&self, request: Request<SummaryRequest>) -> Result<Response<SummaryResponse>, Status> {
-        for kind in SUMMARIZED {
-            self.authorize(&request, &Attributes::collection("list", kind, ""))?;
-        }
-        let summary = Struct::of(&self.monitor.judge.status().await).ok();
-        Ok(Response::new(SummaryResponse { summary }))
+        let (summary, findings) = if request.get_ref().namespace.is_empty() {
+            for kind in SUMMARIZED {
+                self.authorize(&request, &Attributes::collection("list", kind, ""))?;
+            }
+            let verdict = self.monitor.judge.verdict().await;
+            (
+                Struct::of(&self.monitor.judge.status(&verdict)).ok(),
+                verdict.findings,
+            )
+        } else {
+            (None, self.findings_in(&request).await?)
+        };
+        let mut findings = findings.iter().map(Finding::to_message).collect();
+        let findings_omitted = Budget::new(FINDINGS_BYTES_MAX).keep(&mut findings);
+        Ok(Response::new(SummaryResponse {
+            summary,
+            findings,
+            findings_omitted,
+        }))
     }
 
     async fn ping(&self, request: Request<PingRequest>) -> Result<Response<PingResponse>, Status> {

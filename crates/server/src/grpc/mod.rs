@@ -2,6 +2,8 @@
 
 mod access;
 mod cluster;
+mod exec;
+mod health;
 mod history;
 mod image_peer;
 mod join;
@@ -12,10 +14,13 @@ mod node;
 mod nodes;
 mod notifications;
 mod peer;
+mod plans;
 mod pod_connections;
 mod pod_security;
 mod raft;
+mod reflection;
 mod sealing_keys;
+mod sent;
 mod trust;
 mod upgrades;
 mod what_if;
@@ -26,6 +31,7 @@ use tonic::{Response, Status};
 pub(crate) use self::{
     access::AccessService,
     cluster::ClusterService,
+    health::HealthService,
     history::{HistoryService, changes},
     image_peer::ImagePeerService,
     join::JoinService,
@@ -39,6 +45,7 @@ pub(crate) use self::{
     pod_connections::{Chunks, Tunneled, connection},
     pod_security::PodSecurityService,
     raft::RaftService,
+    reflection::with_reflection,
     sealing_keys::SealingKeysService,
     trust::TrustService,
     upgrades::UpgradesService,

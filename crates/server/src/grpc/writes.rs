@@ -2,30 +2,33 @@
 
 use std::sync::Arc;
 
-use serde_json::{Value, json};
 use skep_access::{Attributes, Caller};
-use skep_api::{Kind, Object, ObjectKey, Struct, convert, default};
+use skep_api::{Kind, Object, ObjectKey, convert, default};
 use skep_proto::{
-    ApplyRequest, CreateRequest, DeleteRequest, DeleteResponse, EvictRequest, EvictResponse, ObjectRef,
-    PatchRequest, UpdateRequest, WriteResponse,
+    ApplyRequest, CreateRequest, DeleteRequest, DeleteResponse, Encoding, EvictRequest, EvictResponse,
+    ObjectRef, PatchRequest, UpdateRequest, WriteResponse, WriteResult,
     patch_request::Type,
     request::{Delete, DeleteOptions, Evict, PatchType, Subresource, Target, WriteOptions, Written},
 };
-use skep_server_rest::shape;
+use skep_server_rest::protobuf::restore_extensions;
 
+use super::sent;
 use crate::{
     failure::Failure,
-    read,
+    read::{self, Budget, Document},
     replica::Replica,
     write::{self, Edit, Editor, Writer, options, target_of, three_way_options},
 };
+
+const WARNINGS_BYTES_MAX: usize = 256 << 10;
 
 pub(super) async fn apply(
     writer: &Arc<Writer>,
     caller: &Caller,
     request: ApplyRequest,
 ) -> Result<WriteResponse, Failure> {
-    let manifest = document(request.object)?;
+    let encoding = encoding(request.options.as_ref(), !request.object_json.is_empty());
+    let manifest = sent::object(request.object, &request.object_json)?;
     let target = target_of(&writer.replica, &manifest).await?;
     let (edit, options) = match (request.server_side, request.force_conflicts) {
         (true, force) => (
@@ -35,7 +38,7 @@ pub(super) async fn apply(
         (false, false) => (Edit::ThreeWay(manifest), three_way_options(request.options)),
         (false, true) => return Err(Failure::BadRequest("forceConflicts: needs serverSide".to_owned())),
     };
-    write(writer, caller, &target, &edit, options)
+    write(writer, caller, &target, edit, options, encoding)
         .await
         .map_err(|mut failure| {
             // kubectl adds such advice by itself.
@@ -53,14 +56,16 @@ pub(super) async fn create(
     caller: &Caller,
     request: CreateRequest,
 ) -> Result<WriteResponse, Failure> {
-    let document = document(request.object)?;
+    let encoding = encoding(request.options.as_ref(), !request.object_json.is_empty());
+    let document = sent::object(request.object, &request.object_json)?;
     let target = target_of(&writer.replica, &document).await?;
     write(
         writer,
         caller,
         &target,
-        &Edit::Create(document),
+        Edit::Create(document),
         options(request.options),
+        encoding,
     )
     .await
 }
@@ -70,14 +75,16 @@ pub(super) async fn update(
     caller: &Caller,
     request: UpdateRequest,
 ) -> Result<WriteResponse, Failure> {
-    let document = document(request.object)?;
+    let encoding = encoding(request.options.as_ref(), !request.object_json.is_empty());
+    let document = sent::object(request.object, &request.object_json)?;
     let target = target_of(&writer.replica, &document).await?;
     write(
         writer,
         caller,
         &target,
-        &Edit::Replace(document),
+        Edit::Replace(document),
         options(request.options),
+        encoding,
     )
     .await
 }
@@ -97,14 +104,19 @@ pub(super) async fn patch(
         Type::Merge => PatchType::Merge,
         Type::Json => PatchType::Json,
     };
-    let missing = || Failure::BadRequest("patch: say what to change".to_owned());
-    let patch = request.patch.map(convert::value_from_proto).ok_or_else(missing)?;
+    let encoding = encoding(request.options.as_ref(), !request.patch_json.is_empty());
+    let patch = sent::one_of(
+        "patch",
+        request.patch.map(convert::value_from_proto),
+        &request.patch_json,
+    )?;
     write(
         writer,
         caller,
         &target,
-        &Edit::Patch(r#type, patch),
+        Edit::Patch(r#type, patch),
         options(request.options),
+        encoding,
     )
     .await
 }
@@ -118,6 +130,7 @@ pub(super) async fn delete(
     writer
         .authorizer
         .authorize(caller, &Attributes::object("delete", kind, &key))?;
+    let encoding = request.encoding();
     let options = DeleteOptions {
         propagation: request.propagation(),
         grace_seconds: request.grace_period_seconds,
@@ -127,8 +140,10 @@ pub(super) async fn delete(
         request_id: request.request_id,
     };
     let deleted = write::delete(writer, caller, Delete { kind, key, options }).await?;
+    let Document { object, json } = visible(&writer.replica, caller, &deleted.object, encoding);
     Ok(DeleteResponse {
-        object: visible(&writer.replica, caller, &deleted.object),
+        object,
+        object_json: json,
         gone: deleted.gone,
     })
 }
@@ -146,6 +161,7 @@ pub(super) async fn evict(
         caller,
         &Attributes::object("create", Kind::Pod, &pod).subresource("eviction"),
     )?;
+    let encoding = request.encoding();
     let options = DeleteOptions {
         grace_seconds: request.grace_period_seconds,
         uid: request.uid,
@@ -164,8 +180,10 @@ pub(super) async fn evict(
         },
     )
     .await?;
+    let Document { object, json } = visible(&writer.replica, caller, &evicted.object, encoding);
     Ok(EvictResponse {
-        object: visible(&writer.replica, caller, &evicted.object),
+        object,
+        object_json: json,
         gone: evicted.gone,
     })
 }
@@ -174,8 +192,9 @@ async fn write(
     writer: &Arc<Writer>,
     caller: &Caller,
     target: &Target,
-    edit: &Edit,
+    mut edit: Edit,
     options: WriteOptions,
+    encoding: Encoding,
 ) -> Result<WriteResponse, Failure> {
     let Target {
         kind,
@@ -183,7 +202,7 @@ async fn write(
         subresource,
         ..
     } = target;
-    let (attributes, body) = match edit {
+    let (attributes, body) = match &edit {
         // As over REST, `resourceNames` do not permit a creation.
         Edit::Create(body) => (Attributes::collection("create", *kind, &key.namespace), body),
         Edit::Replace(body) => (Attributes::object("update", *kind, key), body),
@@ -193,41 +212,58 @@ async fn write(
         caller,
         &attributes.subresource(subresource.map_or("", Subresource::as_str)),
     )?;
-    check_keys(body)?;
+    sent::check_keys(body)?;
     caller.record_request(|| body.clone());
-    let written = Editor::new(writer, caller, options)?.write(target, edit).await?;
+    if let (Edit::Replace(document), Encoding::KubernetesJson) = (&mut edit, encoding)
+        && let Some(stored) = writer.replica.read(false).await?.object(*kind, key)
+    {
+        restore_extensions(document, &stored.to_value());
+    }
+    let written = Editor::new(writer, caller, options)?.write(target, &edit).await?;
     caller.record_response(|| written.object.to_value());
     let Written {
         object,
         result,
         warnings,
     } = written;
-    let object = match subresource {
-        Some(Subresource::Scale) => visible(&writer.replica, caller, &object),
-        _ => Some(convert::to_struct(&object)),
+    let document = match subresource {
+        Some(Subresource::Scale) => visible(&writer.replica, caller, &object, encoding),
+        _ => Document::of(&object, encoding),
     };
-    Ok(WriteResponse {
-        object,
-        result: result.into(),
-        warnings,
-    })
+    Ok(response(document, result, warnings))
 }
 
-pub(super) fn check_keys(document: &Value) -> Result<(), Failure> {
-    shape::check_keys(document).map_err(|error| Failure::TooLarge(error.message))
+/// The encoding of the answer to a write.
+pub(super) fn encoding(options: Option<&skep_proto::WriteOptions>, has_json: bool) -> Encoding {
+    match options.map_or_default(skep_proto::WriteOptions::encoding) {
+        Encoding::Unspecified if has_json => Encoding::Json,
+        stated => stated,
+    }
+}
+
+pub(super) fn response(document: Document, result: WriteResult, mut warnings: Vec<String>) -> WriteResponse {
+    let omitted = Budget::new(WARNINGS_BYTES_MAX).keep(&mut warnings);
+    warnings.extend((omitted > 0).then(|| more_warnings(omitted as usize)));
+    WriteResponse {
+        object: document.object,
+        object_json: document.json,
+        result: result.into(),
+        warnings,
+    }
+}
+
+pub(super) fn more_warnings(count: usize) -> String {
+    format!("{count} more warnings do not fit into the answer")
 }
 
 /// The permission to scale, evict or delete an object is not the permission to read it.
-fn visible(replica: &Replica, caller: &Caller, object: &Object) -> Option<Struct> {
+fn visible(replica: &Replica, caller: &Caller, object: &Object, encoding: Encoding) -> Document {
     let get = Attributes::object("get", object.kind(), &object.key());
     if skep_access::allows(&replica.view(), &caller.user, &get) {
-        return Some(convert::to_struct(object));
+        Document::of(object, encoding)
+    } else {
+        Document::identity(object, encoding)
     }
-    let kind = object.kind();
-    let metadata = object.meta().clone().identity();
-    convert::struct_from_value(
-        json!({ "apiVersion": kind.api_version(), "kind": kind.as_str(), "metadata": metadata }),
-    )
 }
 
 async fn resolve(replica: &Replica, reference: Option<&ObjectRef>) -> Result<(Kind, ObjectKey), Failure> {
@@ -245,9 +281,4 @@ fn subresource(name: &str) -> Result<Option<Subresource>, Failure> {
         ))),
         subresource => Ok(subresource),
     }
-}
-
-fn document(object: Option<Struct>) -> Result<Value, Failure> {
-    let missing = || Failure::BadRequest("object: send the object".to_owned());
-    object.map(convert::value_from_struct).ok_or_else(missing)
 }

@@ -13,7 +13,7 @@ use http::{
 use hyper::body::Incoming;
 use skep_access::{Attributes, Caller, User, audit::Trail};
 use skep_pki::Identity;
-use skep_server_rest::ApiError;
+use skep_server_rest::{ApiError, ErrorEncoding};
 use tokio::sync::{Semaphore, watch};
 use tonic::{Status, body::Body, service::Routes};
 use tower::Service;
@@ -97,12 +97,13 @@ impl Gateway {
             .as_ref()
             .map(|audit| audit.begin(&head, self.address));
         let trail = audited.as_ref().map(|audited| audited.trail.clone());
+        let encoding = ErrorEncoding::preferred_by(&head.headers);
         let mut response = self
             .answer(destination, head, body, trail)
             .await
             .unwrap_or_else(|status| match destination {
                 Destination::Grpc => status.into_http(),
-                _ => ApiError::from(status).into_response(),
+                _ => encoding.apply(ApiError::from(status).into_response()),
             });
         if let Some(copy) = self
             .handlers
@@ -142,6 +143,13 @@ impl Gateway {
                 failure,
             )
         })?;
+        let is_machine = matches!(
+            proof.identity(),
+            Some(Identity::Node { .. } | Identity::Server { .. })
+        );
+        if !is_machine && !caller.user.is_master() && !caller.user.is_anonymous() {
+            self.handlers.reader.quorum.catch_up(&self.handlers.replica).await;
+        }
         let caller = impersonated(
             &self.handlers.authorizer,
             Caller { trail, ..caller },
@@ -165,10 +173,6 @@ impl Gateway {
         if let (Destination::Dashboard, Some(address)) = (destination, self.address) {
             head.extensions.insert(dashboard::Peer(address));
         }
-        let is_machine = matches!(
-            proof.identity(),
-            Some(Identity::Node { .. } | Identity::Server { .. })
-        );
         let user = caller.user.clone();
         head.extensions.insert(caller);
         if destination == Destination::Grpc && !is_machine && !user.is_master() {

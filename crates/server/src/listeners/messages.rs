@@ -1,9 +1,10 @@
 //! Meters the gRPC messages of a call before tonic sees them: it reserves memory for the length that a message announces, and
 //! decodes the message before its method can authorize it.
 
-use std::sync::Arc;
+use std::{io::Read, sync::Arc};
 
 use bytes::{Bytes, BytesMut};
+use flate2::read::MultiGzDecoder;
 use futures::{TryStreamExt, stream};
 use http_body_util::{BodyExt, StreamBody};
 use hyper::body::{Frame, Incoming};
@@ -20,6 +21,9 @@ use crate::{
 
 /// A flag for compression, and the length.
 const PREFIX_BYTES: usize = 5;
+
+/// A compressed message is charged in steps of this size, as it grows.
+const INFLATED_STEP_BYTES: u64 = 8 << 10;
 
 /// Keeps the first message of a call charged, until the call has been answered.
 pub(super) type Charge = oneshot::Receiver<Meter>;
@@ -53,7 +57,7 @@ pub(super) fn metered(body: Incoming, authorizer: Arc<Authorizer>, user: Arc<Use
 }
 
 impl Messages {
-    /// The next message with its prefix.
+    /// The next message with its prefix, not compressed.
     async fn next(&mut self) -> Result<Option<Bytes>, Status> {
         if !self.fill(PREFIX_BYTES).await? {
             return Ok(None);
@@ -61,15 +65,15 @@ impl Messages {
         let length = self.unread[1..PREFIX_BYTES]
             .iter()
             .fold(0, |length, byte| length << 8 | usize::from(*byte));
-        if length > MESSAGE_BYTES_MAX {
-            return Err(Status::out_of_range(format!(
-                "the message has {length} bytes, and may have {MESSAGE_BYTES_MAX}: split it"
-            )));
-        }
+        check_length(length)?;
         let mut meter = self.authorizer.meter(&self.user, Reach::Writes);
         meter.buffer(length)?;
         self.fill(PREFIX_BYTES + length).await?;
-        let message = self.unread.split_to(PREFIX_BYTES + length).freeze();
+        let mut message = self.unread.split_to(PREFIX_BYTES + length).freeze();
+        if message[0] == 1 {
+            message = inflated(&message[PREFIX_BYTES..], &mut meter)?;
+        }
+        let length = message.len() - PREFIX_BYTES;
         if meter.is_charged() {
             // The rest would keep the message's memory.
             self.unread = BytesMut::from(&self.unread[..]);
@@ -98,5 +102,36 @@ impl Messages {
                 .extend_from_slice(&frame.into_data().unwrap_or_default());
         }
         Ok(true)
+    }
+}
+
+fn check_length(length: usize) -> Result<(), Status> {
+    if length > MESSAGE_BYTES_MAX {
+        return Err(Status::out_of_range(format!(
+            "the message has {length} bytes, and may have {MESSAGE_BYTES_MAX}: split it"
+        )));
+    }
+    Ok(())
+}
+
+/// Decompresses a message, and gives it a new prefix. tonic has refused all encodings but gzip by their header.
+fn inflated(compressed: &[u8], meter: &mut Meter) -> Result<Bytes, Status> {
+    let mut decoder = MultiGzDecoder::new(compressed);
+    let mut message = vec![0; PREFIX_BYTES];
+    loop {
+        let read = decoder
+            .by_ref()
+            .take(INFLATED_STEP_BYTES)
+            .read_to_end(&mut message);
+        let read =
+            read.map_err(|error| Status::internal(format!("the compressed message is not gzip: {error}")))?;
+        let length = message.len() - PREFIX_BYTES;
+        check_length(length)?;
+        meter.buffer(length)?;
+        if read == 0 {
+            let length = u32::try_from(length).expect("the length was checked");
+            message[1..PREFIX_BYTES].copy_from_slice(&length.to_be_bytes());
+            return Ok(message.into());
+        }
     }
 }

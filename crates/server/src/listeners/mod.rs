@@ -24,7 +24,7 @@ use tonic::{service::Routes, transport::Server};
 use self::{client::Client, connection::Http, gateway::Gateway};
 use crate::{
     authorize::Authorizer, dashboard::Dashboard, grpc::Tunneled, membership::Membership, metrics::Monitor,
-    replica::Replica, rest::Rest,
+    read::Reader, replica::Replica, rest::Rest,
 };
 
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(60);
@@ -40,6 +40,7 @@ const CONNECTION_WINDOW_BYTES: u32 = 1 << 29;
 /// The handles of the listeners: authentication, and the handlers of REST, metrics and the dashboard.
 pub(crate) struct Handlers {
     pub replica: Arc<Replica>,
+    pub reader: Arc<Reader>,
     pub membership: Arc<Membership>,
     pub authorizer: Arc<Authorizer>,
     pub monitor: Arc<Monitor>,

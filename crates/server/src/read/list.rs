@@ -2,19 +2,24 @@
 
 use std::sync::Arc;
 
+use prost::Message;
 use skep_access::Caller;
 use skep_api::{Kind, Object, ObjectKey, Time, convert};
 use skep_controllers::with_renewal;
 use skep_observe_render::Layout;
-use skep_proto::{ListRequest, ListResponse, TableResponse, TableRow};
+use skep_proto::{Encoding, ListRequest, ListResponse, TableResponse, TableRow};
 use skep_server_rest::{Page, Paging};
 use skep_state::State;
 
 use super::{
+    Budget, Document,
     filter::Filter,
     pages::{Continue, Pages},
 };
 use crate::{authorize::audit_reads, clock::now, failure::Failure, outbound::conversion, read::Reader};
+
+/// The size of a page of JSON, unless the client states one.
+const JSON_PAGE_OBJECTS: usize = 500;
 
 /// Lists objects as documents.
 pub(crate) async fn list(
@@ -23,9 +28,11 @@ pub(crate) async fn list(
     request: ListRequest,
 ) -> Result<ListResponse, Failure> {
     let state = reader.replica.read(request.stale_ok).await?;
-    let (_, page) = requested_page(reader, caller, &state, &request).await?;
+    let (_, mut page) = requested_page(reader, caller, &state, &request).await?;
+    let response = list_response(&mut page, &request);
+    keep_for_next(&reader.pages, &state, &page);
     audit_reads(&reader.authorizer, caller, "list", &page.objects);
-    Ok(list_response(page))
+    Ok(response)
 }
 
 /// Lists objects as table rows.
@@ -35,35 +42,84 @@ pub(crate) async fn table(
     request: ListRequest,
 ) -> Result<TableResponse, Failure> {
     let state = reader.replica.read(request.stale_ok).await?;
-    let (kind, page) = requested_page(reader, caller, &state, &request).await?;
-    Ok(table_response(&state, kind, page, now()))
+    let (kind, mut page) = requested_page(reader, caller, &state, &request).await?;
+    let response = table_response(&state, kind, &mut page, &request, now());
+    keep_for_next(&reader.pages, &state, &page);
+    Ok(response)
 }
 
-pub(crate) fn list_response(page: Page) -> ListResponse {
-    ListResponse {
-        items: page
-            .objects
-            .iter()
-            .map(|object| convert::to_struct(object))
-            .collect(),
-        resource_version: page.revision.to_string(),
-        r#continue: page.next,
-        remaining_items: page.remaining,
+/// The page that a request asks for.
+pub(crate) fn paging(request: &ListRequest) -> Paging<'_> {
+    Paging {
+        limit: match (request.limit, request.encoding()) {
+            (0, Encoding::Json | Encoding::KubernetesJson) => JSON_PAGE_OBJECTS,
+            (limit, _) => usize::try_from(limit).unwrap_or(usize::MAX),
+        },
+        token: &request.r#continue,
+        revision: None,
     }
 }
 
-pub(crate) fn table_response(state: &State, kind: Kind, page: Page, now: Time) -> TableResponse {
+/// Shortens the page to the objects that are in the answer.
+pub(crate) fn list_response(page: &mut Page, request: &ListRequest) -> ListResponse {
+    let encode = |object: &Object| Document::of(object, request.encoding());
+    let documents = encoded(page, request, encode, Document::bytes);
+    let mut response = ListResponse {
+        resource_version: page.revision.to_string(),
+        r#continue: page.next.clone(),
+        remaining_items: page.remaining,
+        ..ListResponse::default()
+    };
+    for Document { object, json } in documents {
+        match object {
+            Some(object) => response.items.push(object),
+            None => response.items_json.push(json),
+        }
+    }
+    response
+}
+
+/// Shortens the page to the objects that are in the answer.
+pub(crate) fn table_response(
+    state: &State,
+    kind: Kind,
+    page: &mut Page,
+    request: &ListRequest,
+    now: Time,
+) -> TableResponse {
     let layout = Layout::of(state, kind, kind.version());
+    let rows = encoded(
+        page,
+        request,
+        |object| row(&layout, object, now),
+        Message::encoded_len,
+    );
     TableResponse {
         columns: layout.columns(),
-        rows: page
-            .objects
-            .iter()
-            .map(|object| row(&layout, object, now))
-            .collect(),
+        rows,
         resource_version: page.revision.to_string(),
-        r#continue: page.next,
+        r#continue: page.next.clone(),
     }
+}
+
+/// Encodes the objects that fit into one answer, and leaves the others to the next page. A client that has asked for no pages gets all.
+fn encoded<T>(
+    page: &mut Page,
+    request: &ListRequest,
+    encode: impl Fn(&Object) -> T,
+    bytes: impl Fn(&T) -> usize,
+) -> Vec<T> {
+    let all = page.objects.iter().map(|object| encode(object));
+    if paging(request).limit == 0 {
+        return all.collect();
+    }
+    let items = Budget::page(all, bytes);
+    let rest = page.objects.drain(items.len()..).count();
+    if let (Some(last), 1..) = (page.objects.last(), rest) {
+        page.remaining += rest as u64;
+        page.next = token_after(last, page.revision);
+    }
+    items
 }
 
 /// An object as a table row.
@@ -90,13 +146,8 @@ async fn requested_page(
         &request.label_selector,
         &request.field_selector,
     )?;
-    let paging = Paging {
-        limit: usize::try_from(request.limit).unwrap_or(usize::MAX),
-        token: &request.r#continue,
-        revision: None,
-    };
     let kind = filter.kind;
-    let mut page = page(&reader.pages, state, &filter.seen_by(caller), paging)?;
+    let mut page = page(&reader.pages, state, &filter.seen_by(caller), paging(request))?;
     conversion::convert(&reader.streams, kind.version(), page.objects.iter_mut().collect()).await?;
     Ok((kind, page))
 }
@@ -122,15 +173,28 @@ pub(crate) fn page(
     let revision = wanted.unwrap_or(state.revision());
     if revision == state.revision() {
         let page = cut(filter.select(state, after), revision, paging.limit);
-        if !page.next.is_empty() {
-            pages.keep(state);
-        }
+        keep_for_next(pages, state, &page);
         return Ok(page);
     }
     match filter.select_at(state, revision, after) {
         Ok(objects) if revision < state.revision() => Ok(cut(objects.into_iter(), revision, paging.limit)),
         _ => Err(expired(revision, after)),
     }
+}
+
+fn keep_for_next(pages: &Pages, state: &State, page: &Page) {
+    if !page.next.is_empty() && page.revision == state.revision() {
+        pages.keep(state);
+    }
+}
+
+fn token_after(last: &Object, revision: u64) -> String {
+    let token = Continue {
+        revision: Some(revision),
+        after: last.key(),
+        issued: Some(now()),
+    };
+    token.encode()
 }
 
 /// A list that has begun gets a token for its rest in the newest state.
@@ -159,14 +223,7 @@ fn cut<'a>(mut selected: impl Iterator<Item = &'a Arc<Object>>, revision: u64, l
     let objects: Vec<_> = objects.map(|object| with_renewal(object.clone(), now)).collect();
     let remaining = selected.count() as u64;
     let last = objects.last().filter(|_| remaining > 0);
-    let next = last.map_or_else(String::new, |object| {
-        let token = Continue {
-            revision: Some(revision),
-            after: object.key(),
-            issued: Some(now),
-        };
-        token.encode()
-    });
+    let next = last.map_or_default(|object| token_after(object, revision));
     Page {
         objects,
         revision,

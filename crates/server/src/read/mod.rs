@@ -1,11 +1,13 @@
 //! Read requests: get, list, table, watch.
 
+mod budget;
 mod documents;
 mod facts;
 mod filter;
 mod list;
 mod names;
 mod pages;
+mod quorum;
 mod reach;
 mod resources;
 mod watch;
@@ -17,12 +19,14 @@ use skep_api::{Kind, ObjectKey, default};
 use skep_state::State;
 
 use crate::{authorize::Authorizer, failure::Failure, replica::Replica, streams::Streams};
-pub(crate) use documents::Documents;
+pub(crate) use budget::{ANSWER_BYTES_MAX, Budget};
+pub(crate) use documents::{Document, Documents};
 pub(crate) use facts::facts_of;
 pub(crate) use filter::Filter;
-pub(crate) use list::{list, list_response, page, table, table_response};
+pub(crate) use list::{list, list_response, page, paging, table, table_response};
 pub(crate) use names::resolve_name;
 pub(crate) use pages::Pages;
+pub(crate) use quorum::Quorum;
 pub(crate) use reach::can_reach;
 pub(crate) use resources::api_resources;
 pub(crate) use watch::watch;
@@ -36,6 +40,7 @@ pub(crate) struct Reader {
     pub streams: Arc<Streams>,
     pub pages: Pages,
     pub documents: Arc<Documents>,
+    pub quorum: Quorum,
 }
 
 /// Finds a kind by any of its names.

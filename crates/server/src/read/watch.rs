@@ -5,13 +5,13 @@ use std::sync::Arc;
 use skep_access::Caller;
 use skep_api::Object;
 use skep_observe_render::Layout;
-use skep_proto::{TableColumn, WatchEvent, WatchRequest, watch_event::Type};
+use skep_proto::{Encoding, Rollout, TableColumn, WatchEvent, WatchRequest, watch_event::Type};
 use skep_server_rest::{ChangeType, WatchItem};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 
-use super::{Documents, Filter, Watcher, list::row};
+use super::{Document, Documents, Filter, Watcher, list::row};
 use crate::{clock::now, failure::Failure, outbound::conversion, read::Reader, streams::Streams};
 
 /// The most events buffered for a slow client.
@@ -40,10 +40,10 @@ pub(crate) async fn watch(
         columns: layout.iter().flat_map(Layout::columns).collect(),
         layout,
         bookmarks: request.bookmarks,
+        encoding: request.encoding(),
         documents: reader.documents.clone(),
     };
     let version = filter.kind.version();
-    let streams = reader.streams.clone();
     let after = starting_point(&request.resource_version)?;
     let watcher = Watcher::new(
         reader.authorizer.clone(),
@@ -56,7 +56,12 @@ pub(crate) async fn watch(
     let (out, events) = mpsc::channel(WAITING_MAX);
     tokio::spawn(async move {
         tokio::select! {
-            _ = forward(watcher, &streams, version, encoder, &out) => {}
+            _ = forward(watcher, &reader.streams, version, encoder, &out) => {}
+            () = reader.quorum.lost(&reader.replica) => {
+                let lost = Failure::Unavailable("this server cannot reach a quorum: watch through another one".to_owned());
+                // The client may have disconnected.
+                drop(out.send(Err(lost.into())).await);
+            }
             () = out.closed() => {}
         }
     });
@@ -109,13 +114,17 @@ struct Encoder {
     /// Empty once they have been sent.
     columns: Vec<TableColumn>,
     bookmarks: bool,
+    encoding: Encoding,
     documents: Arc<Documents>,
 }
 
 impl Encoder {
     fn event(&mut self, item: WatchItem) -> Option<WatchEvent> {
         match item {
-            WatchItem::Existing(object) => Some(self.with_object(Type::Added, &object)),
+            WatchItem::Existing(object) => Some(WatchEvent {
+                existing: true,
+                ..self.with_object(Type::Added, &object)
+            }),
             WatchItem::Change(change) => {
                 let r#type = match change.r#type {
                     ChangeType::Added => Type::Added,
@@ -138,6 +147,7 @@ impl Encoder {
         let mut event = WatchEvent {
             r#type: r#type.into(),
             resource_version: object.meta().resource_version.clone(),
+            rollout: Rollout::of(object).filter(|_| r#type != Type::Deleted),
             ..WatchEvent::default()
         };
         match &self.layout {
@@ -145,7 +155,10 @@ impl Encoder {
                 event.row = Some(row(layout, object, now()));
                 event.columns = std::mem::take(&mut self.columns);
             }
-            None => event.object = Some(self.documents.of(object)),
+            None => {
+                let Document { object, json } = self.documents.of(object, self.encoding);
+                (event.object, event.object_json) = (object, json);
+            }
         }
         event
     }

@@ -18,7 +18,7 @@ use crate::{
     membership::Membership,
     metrics::{Monitor, Slots},
     network::Network,
-    read::{Pages, Reader},
+    read::{Pages, Quorum, Reader},
     replica::Replica,
     rest::Rest,
     streams::{Streams, tunnels::Tunnels},
@@ -99,6 +99,7 @@ impl Handles {
                 streams: streams.clone(),
                 pages: Pages::default(),
                 documents: Arc::default(),
+                quorum: Quorum::new(),
             }),
             writer: Arc::new(Writer {
                 replica: replica.clone(),
@@ -213,6 +214,7 @@ impl Handles {
         };
         Handlers {
             replica: self.replica.clone(),
+            reader: self.reader.clone(),
             membership: self.membership.clone(),
             authorizer: self.authorizer.clone(),
             monitor: self.monitor.clone(),

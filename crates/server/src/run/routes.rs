@@ -12,17 +12,17 @@ use skep_grpc::{
     sealing_keys_server::SealingKeysServer, trust_server::TrustServer, upgrades_server::UpgradesServer,
     what_if_server::WhatIfServer,
 };
-use skep_proto::FILE_DESCRIPTOR_SET;
-use tonic::service::Routes;
+use tonic::{codec::CompressionEncoding::Gzip, service::Routes};
+use tonic_health::pb::health_server::HealthServer;
 
 use super::handles::Handles;
 use crate::{
     ServerConfig,
     dashboard::{Dashboard, DashboardService},
     grpc::{
-        AccessService, ClusterService, ImagePeerService, JoinService, MESSAGE_BYTES_MAX, MembersService,
+        AccessService, HealthService, ImagePeerService, JoinService, MESSAGE_BYTES_MAX, MembersService,
         MeshService, NodeService, NodesService, NotificationsService, PeerService, PodSecurityService,
-        RaftService, SealingKeysService, TrustService, UpgradesService, WhatIfService,
+        RaftService, SealingKeysService, TrustService, UpgradesService, WhatIfService, with_reflection,
     },
     images,
     peers::MESSAGE_BYTES_MAX as PEER_MESSAGE_BYTES_MAX,
@@ -32,12 +32,10 @@ use crate::{
 const JOIN_MESSAGE_BYTES_MAX: usize = 64 * 1024;
 
 /// The services for clients and agents, the same on every listener.
-pub(crate) async fn for_clients(
-    handles: &Handles,
-    config: &ServerConfig,
-    dashboard: &Arc<Dashboard>,
-) -> Routes {
-    let cluster = ClusterServer::new(handles.cluster_service()).max_decoding_message_size(MESSAGE_BYTES_MAX);
+pub(crate) fn for_clients(handles: &Handles, config: &ServerConfig, dashboard: &Arc<Dashboard>) -> Routes {
+    let cluster = ClusterServer::new(handles.cluster_service())
+        .accept_compressed(Gzip)
+        .max_decoding_message_size(MESSAGE_BYTES_MAX);
     let node = NodeServer::new(NodeService {
         sessions: handles.sessions.clone(),
         streams: handles.streams.clone(),
@@ -45,20 +43,12 @@ pub(crate) async fn for_clients(
         telemetry: handles.monitor.telemetry.clone(),
     })
     .max_decoding_message_size(MESSAGE_BYTES_MAX);
-    let (reporter, health) = tonic_health::server::health_reporter();
-    reporter.set_serving::<ClusterServer<ClusterService>>().await;
-    reporter.set_serving::<NodeServer<NodeService>>().await;
-    let reflection = tonic_reflection::server::Builder::configure()
-        .register_encoded_file_descriptor_set(FILE_DESCRIPTOR_SET)
-        .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
-        .build_v1()
-        .expect("the descriptors are those that were compiled in");
     let members = MembersService {
         membership: handles.membership.clone(),
         open: config.open.clone(),
         direct_routes: config.network.direct_routes,
     };
-    Routes::new(cluster)
+    with_reflection(Routes::new(cluster))
         .add_service(node)
         .add_service(NodesServer::new(NodesService(handles.agents.clone())))
         .add_service(HistoryServer::new(handles.history_service()))
@@ -67,7 +57,7 @@ pub(crate) async fn for_clients(
             authorizer: handles.authorizer.clone(),
             usage: handles.usage.clone(),
         }))
-        .add_service(MetricsServer::new(handles.metrics_service()))
+        .add_service(MetricsServer::new(handles.metrics_service()).accept_compressed(Gzip))
         .add_service(NotificationsServer::new(NotificationsService(
             handles.monitor.judge.clone(),
         )))
@@ -76,10 +66,10 @@ pub(crate) async fn for_clients(
             authorizer: handles.authorizer.clone(),
             predicting: Arc::default(),
         }))
-        .add_service(AccessServer::new(AccessService(
-            handles.authorizer.clone(),
-            handles.writer.clone(),
-        )))
+        .add_service(
+            AccessServer::new(AccessService(handles.authorizer.clone(), handles.writer.clone()))
+                .accept_compressed(Gzip),
+        )
         .add_service(PodTokensServer::new(AccessService(
             handles.authorizer.clone(),
             handles.writer.clone(),
@@ -92,8 +82,7 @@ pub(crate) async fn for_clients(
         .add_service(SealingKeysServer::new(SealingKeysService::new(&handles.replica)))
         .add_service(ImagesServer::new(images::hub(&handles.images)))
         .add_service(MembersServer::new(members))
-        .add_service(health)
-        .add_service(reflection)
+        .add_service(HealthServer::new(HealthService(handles.reader.clone())).accept_compressed(Gzip))
 }
 
 /// Adds the services for other servers and joining machines, unless this is a single server.

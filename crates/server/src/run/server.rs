@@ -251,7 +251,7 @@ impl Server<'_> {
     async fn listen(&self, sockets: Listeners) -> Parts {
         let mut parts = Parts::new();
         let handlers = Arc::new(self.handles.handlers());
-        let services = routes::for_clients(&self.handles, self.config, &handlers.dashboard).await;
+        let services = routes::for_clients(&self.handles, self.config, &handlers.dashboard);
         let local = services.clone().add_service(SealServer::new(self.seal.clone()));
         parts.spawn(part(
             "unix-socket",

@@ -2,27 +2,25 @@
 
 use std::sync::Arc;
 
-use futures::StreamExt;
+use futures::{StreamExt, TryStreamExt, future::ready};
 use skep_proto::{
-    ExecInput, ExecOutput, TunnelDown, TunnelUp, exec_input::Input, exec_output::Output,
-    open_tunnel::Purpose, tunnel_down::Message as Down, tunnel_up::Message as Up,
+    ExecInput, ExecOutput, TunnelDown, exec_input::Input, exec_output::Output, open_tunnel::Purpose,
+    tunnel_down::Message as Down, tunnel_up::Message as Up,
 };
 use skep_state::State;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Status, Streaming};
+use tonic::Status;
 
 use super::{
-    Target, failed, open_tunnel,
+    Target, answers, open_tunnel,
+    relay::relay,
     target::{self, Named},
     tunnels::Inputs,
 };
 use crate::{
     failure::Failure,
-    streams::{
-        self, Streams,
-        tunnels::{TUNNEL_MESSAGES, Tunnel},
-    },
+    streams::{self, Streams, tunnels::Tunnel},
 };
 
 /// The pod's answers; dropping them ends the stream.
@@ -101,60 +99,31 @@ async fn begin(
     purpose: Purpose,
     input: Inputs,
 ) -> Result<Outputs, Status> {
-    let tunnel = open_tunnel(streams, target, purpose).await?;
-    let (out, outputs) = mpsc::channel(TUNNEL_MESSAGES);
-    let shutdown = streams.replica.shutdown.clone();
-    tokio::spawn(async move {
-        let Tunnel { up, down } = tunnel;
-        tokio::select! {
-            () = pipe_up(up, &out) => {}
-            () = pipe_down(input, down) => {}
-            () = shutdown.cancelled() => {}
-            () = out.closed() => {}
-        }
-    });
-    Ok(ReceiverStream::new(outputs))
+    let Tunnel { up, down } = open_tunnel(streams, target, purpose).await?;
+    let outputs = answers(up).try_filter_map(|answer| ready(Ok(output(answer))));
+    Ok(relay(&streams.replica.shutdown, outputs, pipe_down(input, down)))
 }
 
-/// Transfers output until the command ends.
-async fn pipe_up(mut up: Streaming<TunnelUp>, out: &mpsc::Sender<Result<ExecOutput, Status>>) {
-    loop {
-        let received = match up.message().await {
-            Ok(Some(up)) => up.message,
-            Ok(None) => return,
-            Err(status) => {
-                // The client may have disconnected; likewise below.
-                drop(
-                    out.send(Err(Status::unavailable(format!(
-                        "the agent broke off: {}",
-                        status.message()
-                    ))))
-                    .await,
-                );
-                return;
-            }
-        };
-        let (output, last) = match received {
-            Some(Up::Stdout(data)) => (Output::Stdout(data), false),
-            Some(Up::Stderr(data)) => (Output::Stderr(data), false),
-            Some(Up::Opened(opened)) => (Output::Opened(opened), false),
-            Some(Up::StdoutClosed(closed)) => (Output::StdoutClosed(closed), false),
-            Some(Up::Usage(usage)) => (Output::Usage(usage), false),
-            Some(Up::ExitCode(code)) => (Output::ExitCode(code), true),
-            Some(Up::Error(error)) => {
-                drop(out.send(Err(failed(error))).await);
-                return;
-            }
-            Some(Up::Accept(_)) | None => continue,
-        };
-        if out.send(Ok(ExecOutput { output: Some(output) })).await.is_err() || last {
-            return;
-        }
-    }
+/// True for the last message of a complete answer.
+pub(super) fn is_exit(answer: &ExecOutput) -> bool {
+    matches!(answer.output, Some(Output::ExitCode(_)))
+}
+
+fn output(answer: Up) -> Option<ExecOutput> {
+    let output = match answer {
+        Up::Stdout(data) => Output::Stdout(data),
+        Up::Stderr(data) => Output::Stderr(data),
+        Up::Opened(opened) => Output::Opened(opened),
+        Up::StdoutClosed(closed) => Output::StdoutClosed(closed),
+        Up::Usage(usage) => Output::Usage(usage),
+        Up::ExitCode(code) => Output::ExitCode(code),
+        Up::Accept(_) | Up::Error(_) => return None,
+    };
+    Some(ExecOutput { output: Some(output) })
 }
 
 /// Transfers input until the client aborts. After the end of the input, the client may still wait for output.
-async fn pipe_down(mut input: Inputs, down: mpsc::Sender<Result<TunnelDown, Status>>) {
+async fn pipe_down(mut input: Inputs, down: mpsc::Sender<Result<TunnelDown, Status>>) -> Status {
     loop {
         let message = match input.next().await.transpose() {
             Ok(Some(message)) => match message.input {
@@ -175,7 +144,7 @@ async fn pipe_down(mut input: Inputs, down: mpsc::Sender<Result<TunnelDown, Stat
                 }
             },
             Ok(None) => return std::future::pending().await,
-            Err(_) => return,
+            Err(status) => return status,
         };
         if down
             .send(Ok(TunnelDown {

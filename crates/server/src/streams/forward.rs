@@ -6,20 +6,22 @@ use std::{
     task::{Context, Poll},
 };
 
-use futures::{Stream, StreamExt};
+use futures::{Stream, StreamExt, TryStreamExt, future::pending};
 use skep_api::{Node, ObjectKey};
 use skep_grpc::peer_client::PeerClient;
 use skep_proto::{ExecInput, ExecOutput, LogChunk, LogsRequest, PingRequest, PingResponse};
 use skep_state::State;
-use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Status, Streaming, transport::Channel};
+use tonic::{Status, transport::Channel};
 
 use crate::{
     agent_registry::{Agents, SERVER_ANNOTATION},
     failure::Failure,
-    replica::Replica,
-    streams::{Inputs, tunnels::TUNNEL_MESSAGES},
+    streams::{
+        Inputs,
+        exec::is_exit,
+        relay::{relay, until_last},
+    },
 };
 
 /// Streams a container's logs through the server that holds the agent's session; `None` if that is this one, or unknown.
@@ -31,7 +33,11 @@ pub(crate) async fn logs_elsewhere(
 ) -> Option<Result<ReceiverStream<Result<LogChunk, Status>>, Status>> {
     let mut peer = holder(agents, state, node).await?;
     Some(match peer.logs(request.clone()).await {
-        Ok(answer) => Ok(relay(&agents.replica, answer.into_inner())),
+        Ok(answer) => Ok(relay(
+            &agents.replica.shutdown,
+            answer.into_inner().map_err(peer_error),
+            pending(),
+        )),
         Err(status) => Err(peer_error(status)),
     })
 }
@@ -61,7 +67,11 @@ pub(crate) async fn exec_elsewhere(
     };
     let input = futures::stream::iter([start]).chain(UntilError(input));
     Ok(match peer.exec(input).await {
-        Ok(answer) => Ok(relay(&agents.replica, answer.into_inner())),
+        Ok(answer) => {
+            // Released servers end a stream that is cut with OK.
+            let outputs = until_last(answer.into_inner().map_err(peer_error), is_exit);
+            Ok(relay(&agents.replica.shutdown, outputs, pending()))
+        }
         Err(status) => Err(peer_error(status)),
     })
 }
@@ -99,28 +109,6 @@ pub(crate) async fn session_holder(agents: &Agents, state: &State, node: &str) -
         .member
         .address;
     peers.calls(&address).ok()
-}
-
-fn relay<T: Send + 'static>(replica: &Replica, mut from: Streaming<T>) -> ReceiverStream<Result<T, Status>> {
-    let (out, messages) = mpsc::channel(TUNNEL_MESSAGES);
-    let shutdown = replica.shutdown.clone();
-    let client = out.clone();
-    let pipe = async move {
-        while let Some(message) = from.next().await {
-            let last = message.is_err();
-            if out.send(message.map_err(peer_error)).await.is_err() || last {
-                return;
-            }
-        }
-    };
-    tokio::spawn(async move {
-        tokio::select! {
-                    () = pipe => {}
-        () = client.closed() => {}
-                    () = shutdown.cancelled() => {}
-                }
-    });
-    ReceiverStream::new(messages)
 }
 
 /// Errors of the other server are passed on; a failed connection gets a message of our own.

@@ -2,6 +2,10 @@
 
 use std::sync::Arc;
 
+use futures::{
+    TryStreamExt,
+    future::{pending, ready},
+};
 use skep_api::Time;
 use skep_deploy_fleet::copy::{LogName, OpenedCopy};
 use skep_proto::{LogChunk, LogsRequest, open_tunnel::Purpose, tunnel_up::Message};
@@ -9,14 +13,11 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 
-use super::{Target, failed, open_tunnel, target};
+use super::{Target, answers, open_tunnel, relay::relay, target};
 use crate::{
     clock::now,
     failure::Failure,
-    streams::{
-        self, Streams,
-        tunnels::{TUNNEL_MESSAGES, Tunnel},
-    },
+    streams::{self, Streams, tunnels::Tunnel},
 };
 
 /// Streams logs, through another server if that one holds the agent's session.
@@ -89,49 +90,17 @@ async fn pull(
 ) -> Result<ReceiverStream<Result<LogChunk, Status>>, Failure> {
     request.namespace.clone_from(&target.namespace);
     request.container.clone_from(&target.container);
-    let tunnel = open_tunnel(streams, &target, Purpose::Logs(request)).await?;
-    let (out, chunks) = mpsc::channel(TUNNEL_MESSAGES);
-    let shutdown = streams.replica.shutdown.clone();
-    tokio::spawn(async move {
-        tokio::select! {
-            () = pipe(tunnel, &out) => {}
-            () = shutdown.cancelled() => {}
-            () = out.closed() => {}
-        }
+    let Tunnel { up, down } = open_tunnel(streams, &target, Purpose::Logs(request)).await?;
+    let chunks = answers(up).try_filter_map(|answer| {
+        ready(Ok(match answer {
+            Message::Stdout(data) | Message::Stderr(data) => Some(LogChunk { data }),
+            _ => None,
+        }))
     });
-    Ok(ReceiverStream::new(chunks))
-}
-
-async fn pipe(mut tunnel: Tunnel, out: &mpsc::Sender<Result<LogChunk, Status>>) {
-    loop {
-        let sent = match tunnel.up.message().await {
-            Ok(Some(up)) => match up.message {
-                Some(Message::Stdout(data) | Message::Stderr(data)) => out.send(Ok(LogChunk { data })).await,
-                Some(Message::Error(error)) => {
-                    // The client may have disconnected.
-                    drop(out.send(Err(failed(error))).await);
-                    return;
-                }
-                Some(Message::ExitCode(_)) => return,
-                Some(
-                    Message::Accept(_) | Message::Opened(_) | Message::StdoutClosed(_) | Message::Usage(_),
-                )
-                | None => continue,
-            },
-            Ok(None) => return,
-            Err(status) => {
-                drop(
-                    out.send(Err(Status::unavailable(format!(
-                        "the agent broke off: {}",
-                        status.message()
-                    ))))
-                    .await,
-                );
-                return;
-            }
-        };
-        if sent.is_err() {
-            return;
-        }
-    }
+    // The agent takes the end of its input for the end of the reader.
+    let keep_open = async move {
+        let _down = down;
+        pending().await
+    };
+    Ok(relay(&streams.replica.shutdown, chunks, keep_open))
 }

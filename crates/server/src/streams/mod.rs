@@ -7,14 +7,19 @@ mod image;
 mod logs;
 mod ping;
 mod process;
+mod relay;
 mod target;
 pub(crate) mod tunnels;
 mod volume;
 
 use std::{sync::Arc, time::Duration};
 
-use skep_proto::{OpenTunnel, TunnelError, error_messages::UNKNOWN_PURPOSE, open_tunnel::Purpose};
-use tonic::{Code, Status};
+use futures::{Stream, StreamExt, future::ready};
+use skep_proto::{
+    OpenTunnel, TunnelError, TunnelUp, error_messages::UNKNOWN_PURPOSE, open_tunnel::Purpose,
+    tunnel_up::Message as Up,
+};
+use tonic::{Code, Status, Streaming};
 
 pub(crate) use self::forward::{exec_elsewhere, logs_elsewhere, ping_elsewhere, session_holder};
 use self::{target::Target, tunnels::Tunnels};
@@ -66,6 +71,21 @@ async fn open_tunnel(streams: &Arc<Streams>, target: &Target, purpose: Purpose) 
             )))
         }
     }
+}
+
+/// An agent's messages, up to the exit code that ends every complete answer, or else up to an error.
+fn answers(up: Streaming<TunnelUp>) -> impl Stream<Item = Result<Up, Status>> + Send {
+    let messages = up.filter_map(|received| {
+        ready(match received.map(|up| up.message) {
+            Ok(Some(Up::Error(error))) => Some(Err(failed(error))),
+            Ok(message) => message.map(Ok),
+            Err(status) => Some(Err(relay::cut(&format!(
+                "the agent broke off: {}",
+                status.message()
+            )))),
+        })
+    });
+    relay::until_last(messages, |message| matches!(message, Up::ExitCode(_)))
 }
 
 /// Converts an agent's error for the client.

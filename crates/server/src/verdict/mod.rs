@@ -104,17 +104,16 @@ impl Judge {
     }
 
     /// The answer to `skep status`.
-    pub(crate) async fn status(&self) -> Status {
-        let verdict = self.verdict().await;
+    pub(crate) fn status(&self, verdict: &Verdict) -> Status {
         long(|| {
-            let Verdict { state, now, .. } = &verdict;
+            let Verdict { state, now, .. } = verdict;
             let mut summary = Summary::of(state, &self.usage.window(), *now);
             verdict.complete(&mut summary);
             summary.security_warnings = skep_controllers::status_warnings(state);
             let incidents = skep_controllers::incidents::current(state, *now);
             summary.incidents = incidents.iter().map(ToString::to_string).collect();
             Status {
-                attention: Some(Attention::of(verdict.findings, verdict.now)),
+                attention: Some(Attention::of(verdict.findings.iter().cloned(), *now)),
                 summary,
             }
         })

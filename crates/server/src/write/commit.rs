@@ -2,49 +2,49 @@
 
 use std::sync::Arc;
 
-use sha2::{Digest, Sha256};
 use skep_access::Caller;
 use skep_api::Author;
 use skep_proto::request::WriteResult;
 use skep_state::{Applied, Change, Effect, Outcome, Refusal, State};
 
-use super::{ATTEMPTS, allocate};
+use super::{ATTEMPTS, allocate, request_id::RequestId};
 use crate::{clock::now, failure::Failure, format, membership::Membership, replica::Replica};
 
 /// The options of a write.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Commit {
-    pub request_id: String,
+    pub request_id: Option<RequestId>,
     pub dry_run: bool,
     pub author: Arc<Author>,
 }
 
-const REQUEST_ID_CHARS_MAX: usize = 64;
-
 impl Commit {
-    pub(super) fn new(
-        caller: &Caller,
-        manager: String,
-        request_id: &str,
-        dry_run: bool,
-    ) -> Result<Self, Failure> {
-        if request_id.chars().count() > REQUEST_ID_CHARS_MAX {
-            let message = format!("requestId: may have {REQUEST_ID_CHARS_MAX} characters at most");
-            return Err(Failure::BadRequest(message));
-        }
-        Ok(Self {
-            request_id: scoped(caller, request_id),
+    /// A write without a request id.
+    pub(super) fn new(caller: &Caller, manager: String, dry_run: bool) -> Self {
+        Self {
+            request_id: None,
             dry_run,
             author: Arc::new(Author {
                 user: caller.user.name.clone(),
                 manager,
             }),
-        })
+        }
+    }
+
+    pub(super) fn with_id(&self, request_id: Option<RequestId>) -> Self {
+        Self {
+            request_id,
+            ..self.clone()
+        }
     }
 
     /// The earlier outcome, if the request was carried out before and is remembered.
     pub(super) fn answered_before(&self, state: &State) -> Option<Outcome> {
-        state.answered(&self.request_id)?.into_iter().next()
+        self.request_id.as_ref()?.answered(state)
+    }
+
+    fn id_in_log(&self, state: &State) -> &str {
+        self.request_id.as_ref().map_or("", |id| id.in_log(state))
     }
 
     /// Optimistic write: checks a change against this server's own state, which may lag behind, and proposes it with the
@@ -68,7 +68,10 @@ impl Commit {
         }
         let outcomes = membership
             .replica
-            .propose(&self.request_id, vec![change.by(&self.author, state.format())])
+            .propose(
+                self.id_in_log(state),
+                vec![change.by(&self.author, state.format())],
+            )
             .await;
         match only(outcomes.map_err(OptimisticError::Failed)?) {
             Ok(outcome) => outcome.map_err(|_| OptimisticError::NeedsFreshState),
@@ -126,7 +129,10 @@ impl Commit {
                 .map_err(Rejected::Refused);
         }
         let outcomes = replica
-            .propose(&self.request_id, vec![change.by(&self.author, state.format())])
+            .propose(
+                self.id_in_log(state),
+                vec![change.by(&self.author, state.format())],
+            )
             .await
             .map_err(Rejected::Failed)?;
         only(outcomes)?.map_err(Rejected::Refused)
@@ -181,16 +187,6 @@ fn only(outcomes: Vec<Outcome>) -> Result<Outcome, Rejected> {
         ))
     };
     outcomes.into_iter().next().ok_or_else(none)
-}
-
-/// A repeated id is answered with the object of the first request, so users must not share ids. Those of administrators stay
-/// as they are, for retries through older servers.
-fn scoped(caller: &Caller, request_id: &str) -> String {
-    if request_id.is_empty() || caller.user.is_master() {
-        return request_id.to_owned();
-    }
-    let digest = Sha256::digest(format!("{:?}{request_id}", caller.user.name));
-    digest[..16].iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// A dry run takes no revision; `kubectl diff` would show it.

@@ -9,7 +9,12 @@ use skep_api::{Object, OperationType};
 use skep_proto::request::{self, Delete, DeleteCollection, Deleted};
 use skep_state::{Applied, Change, DeleteOptions, Effect, Precondition, Propagation, State, Verb};
 
-use super::{admission, commit::Commit, reserved};
+use super::{
+    admission,
+    commit::Commit,
+    request_id::{self, RequestId, RequestVerb},
+    reserved,
+};
 use crate::{
     dynamic_admission::{self, Request},
     failure::Failure,
@@ -34,7 +39,10 @@ pub(crate) async fn delete(
     caller: &Caller,
     request: Delete,
 ) -> Result<Deleted, Failure> {
-    let deleter = Deleter::new(writer, caller, &request.options)?;
+    let mut deleter = Deleter::new(writer, caller, &request.options)?;
+    deleter.commit.request_id = RequestId::new(caller, &request.options.request_id, || {
+        request_id::Request::new(RequestVerb::Delete, request.kind, &request.key)
+    })?;
     let state = writer.replica.read(false).await?;
     if let Some(outcome) = deleter.commit.answered_before(&state) {
         return Ok(deleted(outcome?, Vec::new()));
@@ -47,11 +55,12 @@ pub(crate) async fn delete(
         .await
 }
 
-/// Not atomic: after a failure, some of the objects are deleted. Objects that skep protects are passed over.
+/// Not atomic: after a failure, some of the objects are deleted. Objects that skep protects are passed over. The request's id is
+/// not used, as an id stands for one entry of the log.
 pub(crate) async fn delete_collection(
     writer: &Arc<Writer>,
     caller: &Caller,
-    mut request: DeleteCollection,
+    request: DeleteCollection,
 ) -> Result<Vec<Deleted>, Failure> {
     let kind = request.kind;
     if kind.namespaced() && request.namespace.is_empty() {
@@ -60,8 +69,6 @@ pub(crate) async fn delete_collection(
             kind.plural()
         )));
     }
-    // An id stands for one entry of the log.
-    request.options.request_id.clear();
     let deleter = Deleter::new(writer, caller, &request.options)?;
     let state = writer.replica.read(false).await?;
     let filter = Filter::parse(
@@ -100,7 +107,7 @@ impl<'a> Deleter<'a> {
         Ok(Self {
             writer,
             caller,
-            commit: Commit::new(caller, String::new(), &stated.request_id, stated.dry_run)?,
+            commit: Commit::new(caller, String::new(), stated.dry_run),
             only_if: precondition(&stated.uid, &stated.resource_version)?,
             options: options(stated)?,
         })

@@ -6,14 +6,20 @@ use skep_access::Caller;
 use skep_api::{admit::Validation, merge::managed};
 use skep_proto::request::WriteOptions;
 
-use super::{Writer, commit::Commit};
+use super::{
+    Writer,
+    commit::Commit,
+    request_id::{Request, RequestId},
+};
 use crate::failure::Failure;
 
 /// A client with the options of its request.
 pub(crate) struct Editor<'a> {
     pub writer: &'a Arc<Writer>,
     pub caller: &'a Caller,
+    /// Without the request's id: see [`Self::commit_of`].
     pub(super) commit: Commit,
+    request_id: String,
     pub validation: Validation,
 }
 
@@ -34,8 +40,16 @@ impl<'a> Editor<'a> {
         Ok(Self {
             writer,
             caller,
-            commit: Commit::new(caller, manager, &options.request_id, options.dry_run)?,
+            commit: Commit::new(caller, manager, options.dry_run),
+            request_id: options.request_id,
             validation: options.validation,
         })
+    }
+
+    /// The commit of a request that may be a retry.
+    pub(super) fn commit_of(&self, request: impl FnOnce() -> Request) -> Result<Commit, Failure> {
+        Ok(self
+            .commit
+            .with_id(RequestId::new(self.caller, &self.request_id, request)?))
     }
 }

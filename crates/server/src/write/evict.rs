@@ -13,6 +13,7 @@ use super::{
     ATTEMPTS,
     commit::Commit,
     delete::{deleted, options, precondition},
+    request_id::{self, RequestId, RequestVerb},
 };
 use crate::{
     clock::now,
@@ -26,7 +27,10 @@ use crate::{
 pub(crate) async fn evict(writer: &Arc<Writer>, caller: &Caller, request: Evict) -> Result<Deleted, Failure> {
     let key = request.pod.clone();
     let stated = &request.options;
-    let commit = Commit::new(caller, String::new(), &stated.request_id, stated.dry_run)?;
+    let id = RequestId::new(caller, &stated.request_id, || {
+        request_id::Request::new(RequestVerb::Evict, Kind::Pod, &key)
+    })?;
+    let commit = Commit::new(caller, String::new(), stated.dry_run).with_id(id);
     let change = Change {
         only_if: precondition(&stated.uid, &stated.resource_version)?,
         verb: Verb::Evict {

@@ -31,6 +31,7 @@ mod pod;
 pub(crate) mod privileges;
 mod rebalance;
 mod record_review;
+mod request_id;
 mod reserved;
 mod resize;
 mod restored;

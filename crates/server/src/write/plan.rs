@@ -5,18 +5,27 @@ use std::sync::Arc;
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 use skep_access::{Attributes, Caller};
-use skep_api::{Kind, Object, Struct, convert};
+use skep_api::{Kind, Object};
 use skep_controllers::{Placed, Preempted, Settings, forecast};
 use skep_observe_history::{DiffStyle, diff_fields};
 use skep_proto::{
-    ApplyPlanRequest, ApplyPlanResponse, FieldChange, ObjectRef, PlanRequest, PlanResponse, PlannedObject,
-    PlannedPlacement, PlannedPreemption, WriteOptions, WriteResponse, WriteResult,
+    FieldChange, ObjectRef, PlanResponse, PlannedObject, PlannedPlacement, PlannedPreemption, Validation,
+    WriteOptions, WriteResult,
+    request::{Target, Written},
 };
 use skep_state::{Change, Entry, Outcome, Refusal, State, Verb};
 
 use super::{
-    ATTEMPTS, admission, attempt::Prepared, commit::result_of, cuts, edit::Edit, editor::Editor,
-    fingerprint::Fingerprints, object_ref::reference, three_way_options,
+    ATTEMPTS, admission,
+    attempt::Prepared,
+    commit::result_of,
+    cuts,
+    edit::Edit,
+    editor::Editor,
+    fingerprint::Fingerprints,
+    object_ref::reference,
+    request_id::{Request, RequestVerb},
+    target_of, three_way_options,
 };
 use crate::{blocking, clock::now, failure::Failure, format, write::Writer};
 
@@ -30,48 +39,52 @@ const REVISION_CHARS: usize = 16;
 pub(crate) async fn plan(
     writer: &Arc<Writer>,
     caller: &Caller,
-    request: PlanRequest,
+    manifests: &[Value],
+    validation: Validation,
 ) -> Result<PlanResponse, Failure> {
     let options = WriteOptions {
-        validation: request.validation,
+        validation: validation.into(),
         dry_run: true,
         ..WriteOptions::default()
     };
     let editor = Editor::new(writer, caller, three_way_options(Some(options)))?;
-    let manifests = manifests(request.objects)?;
-    Ok(
-        Planned::of(&editor, &manifests, writer.replica.read(false).await?)
-            .await?
-            .response,
-    )
+    check_count(manifests)?;
+    let state = writer.replica.read(false).await?;
+    Ok(Planned::of(&editor, manifests, state).await?.response)
 }
 
-/// Applies all documents atomically if the plan still holds.
+/// Applies all documents atomically if the plan with this revision still holds.
 pub(crate) async fn apply_plan(
     writer: &Arc<Writer>,
     caller: &Caller,
-    request: ApplyPlanRequest,
-) -> Result<ApplyPlanResponse, Failure> {
-    let editor = Editor::new(writer, caller, three_way_options(request.options))?;
-    let manifests = manifests(request.objects)?;
+    manifests: &[Value],
+    options: Option<WriteOptions>,
+    revision: &str,
+) -> Result<Vec<Written>, Failure> {
+    let editor = Editor::new(writer, caller, three_way_options(options))?;
+    check_count(manifests)?;
+    let first = target_of(&writer.replica, &manifests[0]).await?;
+    let commit = editor.commit_of(|| Request {
+        part: revision.to_owned(),
+        ..Request::new(RequestVerb::ApplyPlan, first.kind, &first.key)
+    })?;
     for _ in 0..ATTEMPTS {
         let state = writer.replica.read(false).await?;
-        let planned = Planned::of(&editor, &manifests, state.clone()).await?;
-        planned.check(&request.revision)?;
-        let written = planned.written();
-        if planned.changes.is_empty() || editor.commit.dry_run {
-            return Ok(ApplyPlanResponse { written });
+        if commit.answered_before(&state).is_some() {
+            return manifests
+                .iter()
+                .map(|manifest| present(&editor, &state, manifest))
+                .collect();
         }
-        match editor
-            .commit
-            .write(
-                &writer.membership,
-                &state,
-                Change::new(Verb::All(planned.changes)),
-            )
-            .await
-        {
-            Ok(_) => return Ok(ApplyPlanResponse { written }),
+        let planned = Planned::of(&editor, manifests, state.clone()).await?;
+        planned.check(revision)?;
+        let written = planned.written();
+        if planned.changes.is_empty() || commit.dry_run {
+            return Ok(written);
+        }
+        let change = Change::new(Verb::All(planned.changes));
+        match commit.write(&writer.membership, &state, change).await {
+            Ok(_) => return Ok(written),
             // After a concurrent write, the plan may still hold: compute it again.
             Err(rejected) if rejected.lost_a_race() => {}
             Err(rejected) => return Err(rejected.into()),
@@ -82,12 +95,27 @@ pub(crate) async fn apply_plan(
     ))
 }
 
-fn manifests(objects: Vec<Struct>) -> Result<Vec<Value>, Failure> {
-    if objects.is_empty() || objects.len() > OBJECTS_MAX {
-        let message = format!("objects: send 1 to {OBJECTS_MAX} of them, not {}", objects.len());
-        return Err(Failure::BadRequest(message));
+fn check_count(manifests: &[Value]) -> Result<(), Failure> {
+    match manifests.len() {
+        1..=OBJECTS_MAX => Ok(()),
+        count => Err(Failure::BadRequest(format!(
+            "objects: send 1 to {OBJECTS_MAX} of them, not {count}"
+        ))),
     }
-    Ok(objects.into_iter().map(convert::value_from_struct).collect())
+}
+
+/// The answer to a retry: the log remembers only one object of a plan.
+fn present(editor: &Editor<'_>, state: &State, manifest: &Value) -> Result<Written, Failure> {
+    let Target { kind, key, .. } = admission::target_of(state, manifest)?;
+    editor
+        .writer
+        .authorizer
+        .authorize(editor.caller, &Attributes::object("get", kind, &key))?;
+    Ok(Written {
+        object: admission::live(state, editor.caller, kind, &key)?.clone(),
+        result: WriteResult::Unchanged,
+        warnings: Vec::new(),
+    })
 }
 
 /// The changes of a plan and their predicted effect.
@@ -147,7 +175,7 @@ impl Planned {
             result: result.into(),
             changes: differences(before.as_deref(), &applied.object, Fingerprints::of(after)),
             warnings,
-            error: String::new(),
+            ..PlannedObject::default()
         });
         self.changes
             .extend((result != WriteResult::Unchanged).then_some(change));
@@ -157,13 +185,15 @@ impl Planned {
 
     fn fail(&mut self, manifest: &Value, failure: Failure) {
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+        let status = tonic::Status::from(failure.clone());
         self.response.objects.push(PlannedObject {
             r#ref: Some(ObjectRef {
                 kind: text(&manifest["kind"]),
                 namespace: text(&manifest["metadata"]["namespace"]),
                 name: text(&manifest["metadata"]["name"]),
             }),
-            error: tonic::Status::from(failure.clone()).message().to_owned(),
+            error: status.message().to_owned(),
+            error_detail: skep_grpc::status::detail(&status),
             ..PlannedObject::default()
         });
         self.failures.push(failure);
@@ -208,7 +238,7 @@ impl Planned {
         }
         if self.response.revision != revision {
             return Err(Failure::Stale(format!(
-                "the plan {revision} does not hold any more: it would now be {}; look at it again with skep plan",
+                "the plan {revision} does not hold any more: it would now be {}; plan again, and look at the result",
                 self.response.revision
             )));
         }
@@ -216,12 +246,12 @@ impl Planned {
     }
 
     /// For a plan without failures.
-    fn written(&self) -> Vec<WriteResponse> {
+    fn written(&self) -> Vec<Written> {
         let objects = self.response.objects.iter().zip(&self.objects);
         objects
-            .map(|(planned, (object, _))| WriteResponse {
-                object: Some(convert::to_struct(object)),
-                result: planned.result,
+            .map(|(planned, (object, result))| Written {
+                object: object.clone(),
+                result: *result,
                 warnings: planned.warnings.clone(),
             })
             .collect()

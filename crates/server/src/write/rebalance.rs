@@ -34,6 +34,7 @@ fn response(plan: RebalancePlan) -> PlanRebalanceResponse {
         namespaces: plan.namespaces.unwrap_or_default(),
         moves: in_progress.chain(plan.moves.into_iter().map(planned)).collect(),
         held: plan.held.into_iter().map(held).collect(),
+        omitted: 0,
     }
 }
 

@@ -11,11 +11,13 @@ use skep_state::{Applied, Refusal, State, Verb};
 use super::{
     admission,
     attempt::{Attempt, Prepared},
-    commit::{OptimisticError, Rejected, result_of},
+    commit::{Commit, OptimisticError, Rejected, result_of},
     converted::Converted,
     edit::Edit,
     editor::Editor,
-    pod, strategy,
+    pod,
+    request_id::{Request, RequestVerb},
+    strategy,
 };
 use crate::{failure::Failure, replica::Replica, write::Writer};
 
@@ -127,20 +129,21 @@ pub(crate) async fn target_of(replica: &Replica, document: &Value) -> Result<Tar
 
 impl Editor<'_> {
     pub(crate) async fn write(&self, target: &Target, edit: &Edit) -> Result<Written, Failure> {
-        match self.write_optimistic(target, edit).await {
+        let commit = self.commit_of(|| request(target, edit))?;
+        match self.write_optimistic(&commit, target, edit).await {
             Ok(written) => return Ok(written),
             Err(OptimisticError::Failed(failure)) => return Err(failure),
             Err(OptimisticError::NeedsFreshState) => {}
         }
         for race in 1.. {
             let state = self.writer.replica.read(false).await?;
-            if let Some(outcome) = self.commit.answered_before(&state) {
+            if let Some(outcome) = commit.answered_before(&state) {
                 return Ok(written(outcome?, Vec::new()));
             }
             let Prepared { change, warnings } = self.prepare(&state, target, edit).await?;
             // A generated name is drawn anew, and an apply finds the object.
             let can_avoid_duplicate = target.key.name.is_empty() || edit.is_apply();
-            match self.commit.write(&self.writer.membership, &state, change).await {
+            match commit.write(&self.writer.membership, &state, change).await {
                 Ok(applied) => return Ok(written(applied, warnings)),
                 Err(Rejected::Refused(Refusal::AlreadyExists { .. }))
                     if can_avoid_duplicate && race < RACES_MAX => {}
@@ -177,7 +180,12 @@ impl Editor<'_> {
     }
 
     /// Optimistic write, which saves the linearizable read where admission does not depend on other objects.
-    async fn write_optimistic(&self, target: &Target, edit: &Edit) -> Result<Written, OptimisticError> {
+    async fn write_optimistic(
+        &self,
+        commit: &Commit,
+        target: &Target,
+        edit: &Edit,
+    ) -> Result<Written, OptimisticError> {
         if !matches!(edit, Edit::Create(_) | Edit::Replace(_)) || !admission::is_self_contained(target.kind) {
             return Err(OptimisticError::NeedsFreshState);
         }
@@ -190,11 +198,27 @@ impl Editor<'_> {
             .prepare()
             .await
             .map_err(|_| OptimisticError::NeedsFreshState)?;
-        let applied = self
-            .commit
+        let applied = commit
             .write_optimistic(&self.writer.membership, &state, prepared.change)
             .await?;
         Ok(written(applied, prepared.warnings))
+    }
+}
+
+fn request(target: &Target, edit: &Edit) -> Request {
+    let verb = match edit {
+        Edit::Create(_) => RequestVerb::Create,
+        Edit::Replace(_) => RequestVerb::Update,
+        _ if edit.is_apply() => RequestVerb::Apply,
+        _ => RequestVerb::Patch,
+    };
+    let part = match edit {
+        Edit::Create(document) if target.key.name.is_empty() => document["metadata"]["generateName"].as_str(),
+        _ => target.subresource.map(Subresource::as_str),
+    };
+    Request {
+        part: part.unwrap_or_default().to_owned(),
+        ..Request::new(verb, target.kind, &target.key)
     }
 }
 

@@ -126,13 +126,13 @@ async fn the_health_service_reports_serving() {
 }
 
 #[tokio::test]
-async fn reflection_lists_the_services() {
-    let server = Server::start().await;
+async fn reflection_lists_the_public_services_for_a_user_without_roles() {
+    let cluster = crate::cluster::Cluster::start().await;
     let request = ServerReflectionRequest {
         host: String::new(),
         message_request: Some(MessageRequest::ListServices(String::new())),
     };
-    let mut client = ServerReflectionClient::new(server.channel.clone());
+    let mut client = ServerReflectionClient::new(cluster.user("ada", &[]).await);
     let mut answers = client
         .server_reflection_info(tokio_stream::once(request))
         .await
@@ -143,9 +143,13 @@ async fn reflection_lists_the_services() {
         panic!("{answer:?}")
     };
     let names: Vec<_> = services.service.into_iter().map(|service| service.name).collect();
-    for name in ["skep.v1.Cluster", "skep.v1.Node", "grpc.health.v1.Health"] {
-        assert!(names.iter().any(|known| known == name), "{names:?}");
-    }
+    let public = [
+        "skep.v1.Cluster",
+        "skep.v1.Metrics",
+        "skep.v1.Access",
+        "grpc.health.v1.Health",
+    ];
+    assert_eq!(names, public);
 }
 
 #[tokio::test]

@@ -284,7 +284,8 @@ pub(crate) fn ready_status(pod: &Value) -> Value {
     })
 }
 
-/// Logs consist of three lines; a command returns its input and exits with 3.
+/// Logs consist of three lines; a command returns its input and exits with 3. A log that is followed, and the command
+/// `vanish`, break off.
 async fn answer(mut client: NodeClient<Channel>, open: skep_proto::OpenTunnel) {
     let (up, messages) = mpsc::channel(16);
     let emit = |message| TunnelUp {
@@ -303,6 +304,9 @@ async fn answer(mut client: NodeClient<Channel>, open: skep_proto::OpenTunnel) {
                 let text = format!("{} line {line}\n", logs.container);
                 drop(up.send(emit(tunnel_up::Message::Stdout(text.into()))).await);
             }
+            if !logs.follow {
+                drop(up.send(emit(tunnel_up::Message::ExitCode(0))).await);
+            }
         }
         Some(Purpose::Exec(start)) if start.command[0] == "echo" => {
             while let Ok(Some(message)) = down.message().await {
@@ -316,6 +320,7 @@ async fn answer(mut client: NodeClient<Channel>, open: skep_proto::OpenTunnel) {
             }
             drop(up.send(emit(tunnel_up::Message::ExitCode(3))).await);
         }
+        Some(Purpose::Exec(start)) if start.command[0] == "vanish" => {}
         Some(Purpose::Exec(start)) => {
             let message = format!("exec: \"{}\": executable file not found", start.command[0]);
             let error = skep_proto::TunnelError {

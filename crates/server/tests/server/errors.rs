@@ -173,8 +173,7 @@ async fn a_get_without_a_name_is_refused() {
     let mut client = server.client();
     let request = skep_proto::GetRequest {
         r#ref: object_ref("pods", ""),
-        stale_ok: false,
-        managed_fields: false,
+        ..Default::default()
     };
     assert_eq!(
         client.get(request).await.unwrap_err().code(),

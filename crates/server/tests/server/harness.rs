@@ -130,6 +130,7 @@ impl ClientExt for Client {
         let request = skep_proto::CreateRequest {
             object: convert::struct_from_value(document),
             options: None,
+            ..Default::default()
         };
         self.clone()
             .create(request)
@@ -141,6 +142,7 @@ impl ClientExt for Client {
         let request = skep_proto::UpdateRequest {
             object: convert::struct_from_value(document),
             options: None,
+            ..Default::default()
         };
         self.clone()
             .update(request)
@@ -165,8 +167,7 @@ impl ClientExt for Client {
     async fn doc(&self, kind: &str, name: &str) -> Result<Value, Status> {
         let request = skep_proto::GetRequest {
             r#ref: object_ref(kind, name),
-            stale_ok: false,
-            managed_fields: false,
+            ..Default::default()
         };
         self.clone()
             .get(request)

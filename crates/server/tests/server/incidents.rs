@@ -10,7 +10,7 @@ use crate::harness::{ClientExt, Server, deployment, document};
 
 async fn incidents(server: &Server) -> String {
     let summary = MetricsClient::new(server.channel.clone())
-        .summary(SummaryRequest {})
+        .summary(SummaryRequest::default())
         .await;
     document(summary.unwrap().into_inner().summary)["incidents"].to_string()
 }

@@ -7,6 +7,7 @@ mod cluster;
 mod harness;
 
 mod access;
+mod answers;
 mod certificates;
 mod deletion;
 mod errors;
@@ -18,6 +19,7 @@ mod policy;
 mod reach;
 mod reads;
 mod removal;
+mod request_ids;
 mod revocation;
 mod rollout;
 mod sessions;

@@ -128,8 +128,7 @@ async fn describe_shows_an_object() {
     client.create_doc(pod("web", "1")).await.unwrap();
     let request = skep_proto::GetRequest {
         r#ref: object_ref("pod", "web"),
-        stale_ok: false,
-        managed_fields: false,
+        ..Default::default()
     };
     let text = client.describe(request).await.unwrap().into_inner().text;
     assert!(text.contains("Name:") && text.contains("web"), "{text}");

@@ -108,6 +108,67 @@ async fn a_command_gets_its_input_and_returns_its_output_and_exit_code() {
     assert_eq!(reported, [Output::Stdout(b"hello".to_vec()), Output::ExitCode(3)]);
 }
 
+fn start(command: &str) -> ExecInput {
+    let start = ExecStart {
+        pod: "web".to_owned(),
+        command: vec![command.to_owned()],
+        stdin: true,
+        ..Default::default()
+    };
+    ExecInput {
+        input: Some(Input::Start(start)),
+    }
+}
+
+#[tokio::test]
+async fn a_half_close_ends_the_input() {
+    let server = Server::start().await;
+    let _agent = running(&server).await;
+    let answer = within(server.client().exec(tokio_stream::once(start("echo")))).await;
+    let last = within(answer.unwrap().into_inner().message())
+        .await
+        .unwrap()
+        .unwrap();
+    assert_eq!(last.output, Some(Output::ExitCode(3)));
+}
+
+#[tokio::test]
+async fn a_stream_that_the_agent_breaks_off_does_not_end_with_ok() {
+    let server = Server::start().await;
+    let _agent = running(&server).await;
+    assert_eq!(
+        exec(&server, "vanish", &[]).await.unwrap_err().code(),
+        Code::Unavailable
+    );
+    let followed = LogsRequest {
+        follow: true,
+        ..logs("web", "")
+    };
+    let mut chunks = within(server.client().logs(followed)).await.unwrap().into_inner();
+    let end = loop {
+        match within(chunks.message()).await {
+            Ok(Some(_)) => {}
+            end => break end,
+        }
+    };
+    expect!["Unavailable: the stream was cut: the agent broke off"].assert_eq(&refusal(&end.unwrap_err()));
+}
+
+#[tokio::test]
+async fn a_command_does_not_end_with_ok_when_the_server_stops() {
+    let server = Server::start().await;
+    let agent = running(&server).await;
+    let inputs = tokio_stream::StreamExt::chain(tokio_stream::once(start("echo")), tokio_stream::pending());
+    let mut outputs = within(server.client().exec(inputs)).await.unwrap().into_inner();
+    let end = async {
+        let end = within(outputs.message()).await;
+        drop((outputs, agent));
+        end
+    };
+    let (end, _) = tokio::join!(end, server.stop());
+    assert_eq!(end.unwrap_err().code(), Code::Unavailable);
+}
+
 #[tokio::test]
 async fn a_command_that_is_missing_fails_with_the_agents_message() {
     let server = Server::start().await;

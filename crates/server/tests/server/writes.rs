@@ -96,6 +96,7 @@ async fn a_dry_run_answers_as_if_and_writes_nothing() {
     let request = skep_proto::CreateRequest {
         object,
         options: options.clone(),
+        ..Default::default()
     };
     let made = client.create(request).await.unwrap().into_inner();
     assert_eq!(made.result(), WriteResult::Created);
@@ -115,7 +116,11 @@ async fn a_dry_run_answers_as_if_and_writes_nothing() {
     assert_eq!(revision(&mut client).await, before + 1, "the one real write");
     let object = convert::struct_from_value(config_map("real", "1"));
     let taken = client
-        .create(skep_proto::CreateRequest { object, options })
+        .create(skep_proto::CreateRequest {
+            object,
+            options,
+            ..Default::default()
+        })
         .await
         .unwrap_err();
     assert_eq!(
@@ -320,6 +325,7 @@ async fn update_again(client: &Client, number: usize) -> Value {
     let request = skep_proto::UpdateRequest {
         object: convert::struct_from_value(config_map("shared", &number.to_string())),
         options: named(format!("update-{number}")),
+        ..Default::default()
     };
     let answer = client.clone().update(request).await.unwrap().into_inner();
     document(answer.object)
@@ -355,6 +361,7 @@ async fn a_create_that_is_sent_many_times_at_once_makes_one_object() {
         let request = skep_proto::CreateRequest {
             object: convert::struct_from_value(config_map("once", "1")),
             options: named("create".to_owned()),
+            ..Default::default()
         };
         let answer = client.clone().create(request).await.unwrap().into_inner();
         document(answer.object)

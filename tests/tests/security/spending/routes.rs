@@ -26,10 +26,11 @@ const ROUTERS: [(&str, &str); 9] = [
 ];
 
 /// gRPC's own services, which skep's descriptors lack.
-const STANDARD_RPCS: [&str; 3] = [
+const STANDARD_RPCS: [&str; 4] = [
     "/grpc.health.v1.Health/Check",
     "/grpc.health.v1.Health/Watch",
     "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo",
+    "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo",
 ];
 
 pub(super) fn descriptors() -> &'static FileDescriptorSet {

@@ -27,9 +27,11 @@ const TAKEN_BYTES_MAX: usize = 512 << 10;
 const SPARE_MIB: u64 = 256;
 
 /// The calls that succeed for an account without roles, whatever their texts are.
-const OPEN_RPCS: [&str; 6] = [
+const OPEN_RPCS: [&str; 8] = [
     "/grpc.health.v1.Health/Check",
     "/grpc.health.v1.Health/Watch",
+    "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo",
+    "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo",
     "/skep.v1.Cluster/ApiResources",
     "/skep.v1.Cluster/Info",
     "/skep.v1.Join/Clock",

@@ -118,7 +118,7 @@ async fn health(ctx: &Context) -> anyhow::Result<ClusterHealth> {
     let answer = ctx
         .metrics()
         .await?
-        .summary(SummaryRequest {})
+        .summary(SummaryRequest::default())
         .await?
         .into_inner();
     Ok(serde_json::from_value(value_from_struct(

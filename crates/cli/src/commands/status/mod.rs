@@ -92,7 +92,7 @@ async fn refresh(ctx: &Context, format: Option<&str>) -> anyhow::Result<String> 
 
 /// With true if nothing needs attention.
 async fn fetch(ctx: &Context, format: Option<&str>) -> anyhow::Result<(String, bool)> {
-    let answer = ctx.metrics().await?.summary(SummaryRequest {}).await?;
+    let answer = ctx.metrics().await?.summary(SummaryRequest::default()).await?;
     let mut document = convert::value_from_struct(answer.into_inner().summary.unwrap_or_default());
     let mut summary: skep_observe_verdict::Status = serde_json::from_value(document.clone())?;
     // Without a quorum, its requests would wait.

@@ -111,7 +111,7 @@ async fn verdict(ctx: &Context) -> anyhow::Result<Attention> {
     let answer = ctx
         .metrics()
         .await?
-        .summary(SummaryRequest {})
+        .summary(SummaryRequest::default())
         .await?
         .into_inner();
     let status: Status =

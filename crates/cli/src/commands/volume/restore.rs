@@ -100,6 +100,7 @@ async fn prepare(
     let request = CreateRequest {
         object: Some(convert::to_struct(&claim.into())),
         options: Some(write_options(Validate::Strict, DryRun::None)),
+        ..CreateRequest::default()
     };
     ctx.client().await?.create(request).await?;
     Ok(())

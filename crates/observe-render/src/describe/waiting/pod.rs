@@ -5,19 +5,32 @@ use skep_api::{
     ContainerStatus, Event, Kind, Node, NodeCondition, NodeConditionType, ObjectKey, Pod, Probe, Time,
     duration, stack::Ending, stack::StartCondition,
 };
-use skep_proto::pod_messages::{back_off, is_about_probe, is_pull_failed, parse_back_off, parse_pull_cause};
+use skep_proto::{
+    Wait,
+    pod_messages::{back_off, is_about_probe, is_pull_failed, parse_back_off, parse_pull_cause},
+    wait::Reason,
+};
 use skep_state::State;
 
-use super::source;
+use super::{awaiting, source};
 use crate::{
     age::age,
     describe::{container::probe_action, lookup},
 };
 
 /// The reasons why the pod does not become ready or terminate, if any.
-pub(crate) fn waits(state: &State, pod: &Pod, now: Time) -> Vec<String> {
+pub(crate) fn waits(state: &State, pod: &Pod, now: Time) -> Vec<Wait> {
+    let mut waits = reasons(state, pod, now);
+    for wait in &mut waits {
+        wait.pod.clone_from(&pod.metadata.name);
+        wait.pods = 1;
+    }
+    waits
+}
+
+fn reasons(state: &State, pod: &Pod, now: Time) -> Vec<Wait> {
     if pod.metadata.is_deleting() {
-        return vec![ending(pod, now)];
+        return vec![Wait::new(Reason::Deletion, ending(pod, now))];
     }
     if pod.is_terminal() || pod.is_ready() {
         return Vec::new();
@@ -25,21 +38,17 @@ pub(crate) fn waits(state: &State, pod: &Pod, now: Time) -> Vec<String> {
     match Ending::of(pod) {
         Some(Ending::Completed) => return Vec::new(),
         Some(Ending::Failed(how)) => {
-            return vec![format!("`skep stack start {}`: {how}", pod.metadata.namespace)];
+            let start = format!("`skep stack start {}`: {how}", pod.metadata.namespace);
+            return vec![Wait::new(Reason::Crash, start)];
         }
         None => {}
     }
     if pod.spec.node_name.is_empty() {
         return vec![placement(pod)];
     }
-    if let Some(wait) = node(state, pod, now) {
-        return vec![wait];
-    }
-    if let Some(field) = skep_admission::older_agents::unsupported_field(state, pod) {
-        return vec![format!(
-            "an upgrade of skep on the node \"{}\": {field} needs a newer agent",
-            pod.spec.node_name
-        )];
+    if let Some(message) = node(state, pod, now).or_else(|| newer_agent(state, pod)) {
+        let node = ObjectKey::cluster(&pod.spec.node_name);
+        return vec![awaiting(Reason::Node, Kind::Node, node, message)];
     }
     let view = View {
         pod,
@@ -76,17 +85,17 @@ fn ending(pod: &Pod, now: Time) -> String {
     }
 }
 
-fn placement(pod: &Pod) -> String {
+fn placement(pod: &Pod) -> Wait {
     let gates = pod.spec.scheduling_gates.iter();
     let awaited: Vec<String> = gates
         .filter_map(|gate| StartCondition::of_gate(&gate.name))
         .map(|(condition, service)| format!("{service} to be {}", condition.as_str()))
         .collect();
     if !awaited.is_empty() {
-        return awaited.join(" and ");
+        return Wait::new(Reason::Dependency, awaited.join(" and "));
     }
     let scheduled = Condition::find(&pod.status.conditions, "PodScheduled");
-    match scheduled.filter(|condition| condition.status != ConditionStatus::True) {
+    let message = match scheduled.filter(|condition| condition.status != ConditionStatus::True) {
         Some(condition) if !condition.message.is_empty() => {
             format!("a node to run on: {}", condition.message)
         }
@@ -96,7 +105,16 @@ fn placement(pod: &Pod) -> String {
             }
             None => "the scheduler to choose a node".to_owned(),
         },
-    }
+    };
+    Wait::new(Reason::Scheduling, message)
+}
+
+fn newer_agent(state: &State, pod: &Pod) -> Option<String> {
+    let field = skep_admission::older_agents::unsupported_field(state, pod)?;
+    let node = &pod.spec.node_name;
+    Some(format!(
+        "an upgrade of skep on the node \"{node}\": {field} needs a newer agent"
+    ))
 }
 
 /// The pod's node, if it prevents the pod from running.
@@ -141,7 +159,7 @@ impl View<'_> {
     }
 
     /// The first init container that has not succeeded.
-    fn init_container(&self) -> Option<String> {
+    fn init_container(&self) -> Option<Wait> {
         let containers = &self.pod.spec.init_containers;
         if Condition::is_true(&self.pod.status.conditions, "Initialized") {
             return None;
@@ -160,38 +178,46 @@ impl View<'_> {
             index + 1,
             containers.len()
         );
-        let wait = match status_of(statuses, container) {
+        let status = status_of(statuses, container);
+        let wait = match status {
             Some(status) if container.is_sidecar() => self.container(container, status),
             Some(status) => match &status.state {
                 ContainerState {
                     running: Some(running),
                     ..
                 } => {
-                    format!(
-                        "{title} to end: it has been running for {}",
-                        age(self.now, running.started_at)
+                    let age = age(self.now, running.started_at);
+                    Wait::new(
+                        Reason::InitContainer,
+                        format!("{title} to end: it has been running for {age}"),
                     )
                 }
                 state => self.not_running(&title, container, status, state),
             },
-            None => format!("{title} to be started"),
+            None => Wait::new(Reason::Start, format!("{title} to be started")),
         };
-        Some(wait)
+        Some(of_container(wait, container, status))
     }
 
-    fn containers(&self) -> Vec<String> {
-        let status = &self.pod.status;
-        let wait = |container: &Container| match status_of(&status.container_statuses, container)
-            .or_else(|| status_of(&status.init_container_statuses, container))
-        {
-            None => Some(format!("container \"{}\" to be started", container.name)),
-            Some(status) if status.ready => None,
-            Some(status) => Some(self.container(container, status)),
+    fn containers(&self) -> Vec<Wait> {
+        let statuses = &self.pod.status;
+        let wait = |container: &Container| {
+            let status = status_of(&statuses.container_statuses, container)
+                .or_else(|| status_of(&statuses.init_container_statuses, container));
+            let wait = match status {
+                None => Wait::new(
+                    Reason::Start,
+                    format!("container \"{}\" to be started", container.name),
+                ),
+                Some(status) if status.ready => return None,
+                Some(status) => self.container(container, status),
+            };
+            Some(of_container(wait, container, status))
         };
-        let gates = self
-            .pod
-            .closed_readiness_gates()
-            .map(|gate| format!("a client to set the condition \"{gate}\", a readiness gate, to True"));
+        let gates = self.pod.closed_readiness_gates().map(|gate| {
+            let message = format!("a client to set the condition \"{gate}\", a readiness gate, to True");
+            Wait::new(Reason::ReadinessGate, message)
+        });
         self.pod
             .spec
             .lasting_containers()
@@ -200,17 +226,20 @@ impl View<'_> {
             .collect()
     }
 
-    fn container(&self, container: &Container, status: &ContainerStatus) -> String {
+    fn container(&self, container: &Container, status: &ContainerStatus) -> Wait {
         let title = format!("container \"{}\"", container.name);
         if status.state.running.is_none() {
             return self.not_running(&title, container, status, &status.state);
         }
         match (&container.startup_probe, &container.readiness_probe) {
             (Some(probe), _) if status.started != Some(true) => {
-                self.probe("startup", "Startup", container, probe)
+                Wait::new(Reason::Probe, self.probe("startup", "Startup", container, probe))
             }
-            (_, Some(probe)) => self.probe("readiness", "Readiness", container, probe),
-            _ => format!("{title} to be reported ready"),
+            (_, Some(probe)) => Wait::new(
+                Reason::Probe,
+                self.probe("readiness", "Readiness", container, probe),
+            ),
+            _ => Wait::new(Reason::Start, format!("{title} to be reported ready")),
         }
     }
 
@@ -221,9 +250,12 @@ impl View<'_> {
         container: &Container,
         status: &ContainerStatus,
         state: &ContainerState,
-    ) -> String {
+    ) -> Wait {
         if let Some(end) = &state.terminated {
-            return format!("{title} to be started again: {}", self.end(end));
+            return Wait::new(
+                Reason::Crash,
+                format!("{title} to be started again: {}", self.end(end)),
+            );
         }
         let ContainerStateWaiting { reason, message } = state.waiting.clone().unwrap_or_default();
         match reason.as_str() {
@@ -233,20 +265,22 @@ impl View<'_> {
                     .and_then(|end| self.next_start(&message, end))
                     .unwrap_or_default();
                 let end = end.map(|end| self.end(end)).unwrap_or(message);
-                format!("{title} to be started again{when}: {end}")
+                Wait::new(Reason::Crash, format!("{title} to be started again{when}: {end}"))
             }
-            "ErrImagePull" | "ImagePullBackOff" => self.image(title, container, message),
+            "ErrImagePull" | "ImagePullBackOff" => {
+                Wait::new(Reason::Image, self.image(title, container, message))
+            }
             "ErrImageNeverPull" | "ErrImagePolicy" | "InvalidImageName" => {
-                format!(
-                    "the image \"{}\" of {title}: {}",
-                    container.image,
-                    joined([message])
+                let image = &container.image;
+                Wait::new(
+                    Reason::Image,
+                    format!("the image \"{image}\" of {title}: {}", joined([message])),
                 )
             }
             "" | "ContainerCreating" | "PodInitializing" if message.is_empty() => {
-                format!("{title} to be started")
+                Wait::new(Reason::Start, format!("{title} to be started"))
             }
-            _ => format!("{title}: {}", joined([reason, message])),
+            _ => Wait::new(Reason::Start, format!("{title}: {}", joined([reason, message]))),
         }
     }
 
@@ -332,6 +366,28 @@ impl View<'_> {
             .rev()
             .copied()
             .find(|event| about(event) && pass(event))
+    }
+}
+
+/// Adds the container's name, the exit code of its last run, and Kubernetes' word for the crash or for the wait.
+fn of_container(wait: Wait, container: &Container, status: Option<&ContainerStatus>) -> Wait {
+    let end = status.and_then(|status| {
+        status
+            .state
+            .terminated
+            .as_ref()
+            .or(status.last_state.terminated.as_ref())
+    });
+    let waiting = status.and_then(|status| status.state.waiting.as_ref());
+    let reason = match end {
+        Some(end) if wait.reason() == Reason::Crash => Some(&end.reason),
+        _ => waiting.map(|waiting| &waiting.reason),
+    };
+    Wait {
+        container: container.name.clone(),
+        container_reason: reason.cloned().unwrap_or_default(),
+        exit_code: end.map(|end| end.exit_code),
+        ..wait
     }
 }
 

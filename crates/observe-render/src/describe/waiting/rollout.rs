@@ -6,6 +6,7 @@ use skep_api::{
     Condition, ConditionStatus, Deployment, ObjectMeta, Pod, ReplicaSet, Time, duration,
     rollout::RolloutStatus,
 };
+use skep_proto::{Wait, wait::Reason};
 use skep_state::State;
 
 use super::pod;
@@ -15,15 +16,18 @@ use crate::describe::lookup;
 const REASONS_MAX: usize = 5;
 
 /// The reasons why the deployment's rollout waits; empty if it is complete.
-pub(crate) fn deployment(state: &State, deployment: &Deployment, now: Time) -> Vec<String> {
+pub(crate) fn deployment(state: &State, deployment: &Deployment, now: Time) -> Vec<Wait> {
     let meta = &deployment.metadata;
     let spec = &deployment.spec;
     let status = &deployment.status;
     if meta.is_deleting() {
-        return vec!["its replica sets and pods to go".to_owned()];
+        return vec![Wait::new(Reason::Deletion, "its replica sets and pods to go")];
     }
     if status.observed_generation < meta.generation {
-        return vec!["the deployment controller to take up the newest change".to_owned()];
+        return vec![Wait::new(
+            Reason::Controller,
+            "the deployment controller to take up the newest change",
+        )];
     }
     let desired = spec.replicas;
     let updated = status.updated_replicas;
@@ -33,10 +37,11 @@ pub(crate) fn deployment(state: &State, deployment: &Deployment, now: Time) -> V
     }
     let mut waits = Vec::new();
     if spec.paused && updated < desired {
-        waits.push(format!(
+        let resume = format!(
             "the rollout to be resumed: `skep rollout resume deployment/{}`",
             meta.name
-        ));
+        );
+        waits.push(Wait::new(Reason::Paused, resume));
     }
     waits.extend(failures(&status.conditions));
     let new = lookup::replica_sets(state, deployment).0;
@@ -46,89 +51,100 @@ pub(crate) fn deployment(state: &State, deployment: &Deployment, now: Time) -> V
         return waits;
     }
     if updated < desired && !spec.paused {
-        let missing = desired - updated;
-        waits.push(format!(
-            "{} to be created, as maxSurge and maxUnavailable allow",
-            counted(missing, "new pod")
+        waits.push(replicas(
+            desired - updated,
+            "new pod",
+            "be created, as maxSurge and maxUnavailable allow",
         ));
     }
     if status.replicas > updated {
-        waits.push(format!(
-            "{} to end",
-            counted(status.replicas - updated, "old pod")
-        ));
+        waits.push(replicas(status.replicas - updated, "old pod", "end"));
     }
     waits
 }
 
 /// The reasons why the replica set waits; empty if all its pods are available.
-pub(crate) fn replica_set(state: &State, replica_set: &ReplicaSet, now: Time) -> Vec<String> {
+pub(crate) fn replica_set(state: &State, replica_set: &ReplicaSet, now: Time) -> Vec<Wait> {
     let spec = &replica_set.spec;
     let status = &replica_set.status;
     let mut waits = failures(&status.conditions);
     waits.extend(pods(state, &replica_set.metadata, spec.min_ready_seconds, now));
     match spec.replicas - status.replicas {
         0 => {}
-        missing @ 1.. => waits.push(format!("{} to be created", counted(missing, "pod"))),
-        excess => waits.push(format!("{} to end", counted(-excess, "pod"))),
+        missing @ 1.. => waits.push(replicas(missing, "pod", "be created")),
+        excess => waits.push(replicas(-excess, "pod", "end")),
     }
     waits
 }
 
 /// The step that holds back the remaining pods of a canary or blue/green rollout.
-pub(super) fn step(status: Option<&RolloutStatus>) -> Option<String> {
+pub(super) fn step(status: Option<&RolloutStatus>) -> Option<Wait> {
     let status = status.filter(|status| status.is_leaving_stable() && !status.steps_hash.is_empty())?;
-    Some(format!("the rollout: {}", status.message))
+    Some(Wait::new(
+        Reason::Step,
+        format!("the rollout: {}", status.message),
+    ))
 }
 
 /// Failures reported in conditions.
-pub(super) fn failures(conditions: &[Condition]) -> Vec<String> {
+pub(super) fn failures(conditions: &[Condition]) -> Vec<Wait> {
     let is = |name, status| Condition::find(conditions, name).filter(|condition| condition.status == status);
     let stuck = is("Progressing", ConditionStatus::False).map(|condition| {
-        format!(
+        let message = format!(
             "somebody to look into it, as there is no progress: {}",
             condition.message
+        );
+        Wait::new(Reason::Deadline, message)
+    });
+    let failed = is("ReplicaFailure", ConditionStatus::True).map(|condition| {
+        Wait::new(
+            Reason::PodRefused,
+            format!("pods that cannot be created: {}", condition.message),
         )
     });
-    let failed = is("ReplicaFailure", ConditionStatus::True)
-        .map(|condition| format!("pods that cannot be created: {}", condition.message));
     stuck.into_iter().chain(failed).collect()
 }
 
 /// The reasons why the owner's pods wait; equal reasons share a line.
-pub(super) fn pods(state: &State, owner: &ObjectMeta, min_ready_seconds: i32, now: Time) -> Vec<String> {
-    let mut troubles: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+pub(super) fn pods(state: &State, owner: &ObjectMeta, min_ready_seconds: i32, now: Time) -> Vec<Wait> {
+    let mut troubles: BTreeMap<String, Wait> = BTreeMap::new();
     for pod in lookup::dependents::<Pod>(state, owner) {
         if pod.metadata.is_deleting() || pod.is_terminal() {
             continue;
         }
         for wait in waits(state, pod, min_ready_seconds, now) {
-            troubles.entry(wait).or_default().push(&pod.metadata.name);
+            troubles
+                .entry(wait.message.clone())
+                .or_insert(Wait { pods: 0, ..wait })
+                .pods += 1;
         }
     }
     let left_out = troubles.len().saturating_sub(REASONS_MAX);
-    let shown = troubles
-        .into_iter()
-        .take(REASONS_MAX)
-        .map(|(problem, names)| match names.as_slice() {
-            [name] => format!("pod {name}, which waits for {problem}"),
-            names => format!(
-                "{} pods such as {}, which wait for {problem}",
-                names.len(),
-                names[0]
-            ),
-        });
-    let more = (left_out > 0).then(|| format!("pods with {} more", counted(count(left_out), "reason")));
+    let shown = troubles.into_iter().take(REASONS_MAX).map(|(problem, wait)| {
+        let message = match wait.pods {
+            1 => format!("pod {}, which waits for {problem}", wait.pod),
+            pods => format!("{pods} pods such as {}, which wait for {problem}", wait.pod),
+        };
+        Wait { message, ..wait }
+    });
+    let more = (left_out > 0).then(|| {
+        Wait::new(
+            Reason::Unspecified,
+            format!("pods with {} more", counted(count(left_out), "reason")),
+        )
+    });
     shown.chain(more).collect()
 }
 
-fn waits(state: &State, pod: &Pod, min_ready_seconds: i32, now: Time) -> Vec<String> {
+fn waits(state: &State, pod: &Pod, min_ready_seconds: i32, now: Time) -> Vec<Wait> {
     match pod.available_at(min_ready_seconds) {
         Some(at) if at > now => {
             let left = duration::human(at.since(now).max(Duration::from_secs(1)));
-            vec![format!(
-                "minReadySeconds ({min_ready_seconds}s) to pass: {left} to go"
-            )]
+            let message = format!("minReadySeconds ({min_ready_seconds}s) to pass: {left} to go");
+            vec![Wait {
+                pod: pod.metadata.name.clone(),
+                ..Wait::new(Reason::MinReady, message)
+            }]
         }
         _ => pod::waits(state, pod, now),
     }
@@ -136,6 +152,11 @@ fn waits(state: &State, pod: &Pod, min_ready_seconds: i32, now: Time) -> Vec<Str
 
 fn count(number: usize) -> i32 {
     i32::try_from(number).unwrap_or(i32::MAX)
+}
+
+/// Such as `2 old pods to end`.
+pub(super) fn replicas(number: i32, noun: &str, verb: &str) -> Wait {
+    Wait::new(Reason::Replicas, format!("{} to {verb}", counted(number, noun)))
 }
 
 /// `1 new pod`, `3 new pods`.

@@ -72,7 +72,7 @@ fn unready(state: &State, pods: &[&Pod], now: Time) -> Vec<String> {
         .iter()
         .take(PODS_MAX)
         .map(|pod| {
-            let why = pod::waits(state, pod, now).join(", and for ");
+            let why = super::messages(pod::waits(state, pod, now)).join(", and for ");
             format!("pod {}, which waits for {why}", pod.metadata.name)
         })
         .collect();

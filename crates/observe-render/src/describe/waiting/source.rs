@@ -5,7 +5,10 @@ use std::collections::BTreeSet;
 use skep_api::{
     ConfigMap, EnvFromSource, EnvVar, KeyToPath, Kind, ObjectKey, Pod, Secret, Volume, VolumeProjection,
 };
+use skep_proto::{Wait, wait::Reason};
 use skep_state::State;
+
+use super::awaiting;
 
 /// A config map or secret that the pod reads, or one key of it.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -16,7 +19,7 @@ struct Source<'a> {
 }
 
 /// Required config maps, secrets and keys that do not exist.
-pub(super) fn missing(state: &State, pod: &Pod) -> Vec<String> {
+pub(super) fn missing(state: &State, pod: &Pod) -> Vec<Wait> {
     let mut wanted = BTreeSet::new();
     for container in pod.spec.all_containers() {
         wanted.extend(container.env_from.iter().filter_map(of_env_from));
@@ -26,7 +29,11 @@ pub(super) fn missing(state: &State, pod: &Pod) -> Vec<String> {
     let namespace = &pod.metadata.namespace;
     wanted
         .iter()
-        .filter_map(|source| source.explain(state, namespace))
+        .filter_map(|source| {
+            let message = source.explain(state, namespace)?;
+            let key = ObjectKey::new(namespace, source.name);
+            Some(awaiting(Reason::Configuration, source.kind, key, message))
+        })
         .collect()
 }
 
