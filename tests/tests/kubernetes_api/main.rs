@@ -3,6 +3,7 @@
 mod apiserver;
 mod clients;
 mod custom;
+mod grpc;
 mod judge;
 mod transcript;
 mod watchers;
