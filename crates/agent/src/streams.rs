@@ -3,12 +3,16 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use futures::{StreamExt, stream::BoxStream};
+use futures::{
+    StreamExt,
+    future::ready,
+    stream::{self, BoxStream},
+};
 use skep_agent_node::{
     NodeIdentity, clock,
     spec::{ContainerLabels, label},
 };
-use skep_agent_runtime::{Container, LogOptions, Output, RunState, Runtime, RuntimeError};
+use skep_agent_runtime::{Container, ContainerId, LogOptions, Output, RunState, Runtime, RuntimeError};
 use skep_proto::LogsRequest;
 
 /// Finds the containers and logs of this node's pods.
@@ -20,7 +24,7 @@ pub(crate) struct Streams {
 /// Why a stream failed.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Refusal {
-    /// `NotFound`, `BadRequest`, `ConnectionRefused` or `Internal`.
+    /// `NotFound`, `BadRequest`, `ConnectionRefused`, `Unavailable` or `Internal`.
     pub(crate) reason: &'static str,
     /// The message, for people.
     pub(crate) message: String,
@@ -39,6 +43,7 @@ impl Refusal {
         let reason = match error {
             RuntimeError::NotFound(_) => "NotFound",
             RuntimeError::Invalid(_) => "BadRequest",
+            RuntimeError::Unavailable(_) => "Unavailable",
             _ => "Internal",
         };
         Self::new(reason, error.to_string())
@@ -69,7 +74,28 @@ pub(crate) async fn log(
         Ok(Output::Stdout(bytes) | Output::Stderr(bytes)) => Ok(bytes),
         Err(error) => Err(Refusal::engine(&error)),
     });
-    Ok(text.boxed())
+    if !request.follow || !matches!(run.state, RunState::Running { .. }) {
+        return Ok(text.boxed());
+    }
+    let end = stream::once(check_exited(streams.runtime.clone(), run.id.clone()));
+    Ok(text
+        .chain(end.filter_map(|end| ready(end.err().map(Err))))
+        .boxed())
+}
+
+/// An engine that shuts down ends the logs of running containers as if they were complete.
+pub(crate) async fn check_exited(runtime: Arc<dyn Runtime>, id: ContainerId) -> Result<(), Refusal> {
+    let container = runtime
+        .container(&id)
+        .await
+        .map_err(|error| Refusal::engine(&error))?;
+    match container.map(|container| container.state) {
+        Some(RunState::Running { .. }) => Err(Refusal::new(
+            "Unavailable",
+            "the engine has ended the log, but the container still runs",
+        )),
+        _ => Ok(()),
+    }
 }
 
 /// All containers of a pod in the engine, including its holder.

@@ -275,6 +275,16 @@ async fn an_exec_probe_decides_what_is_ready() {
 }
 
 #[tokio::test]
+async fn a_followed_log_is_complete_only_if_its_container_has_exited() {
+    let scene = scene(&[pod("web").into()]).await;
+    scene.server.status(&uid("web"), "it runs", is_ready).await;
+    let end = || crate::streams::check_exited(scene.runtime.clone(), "c1".to_owned());
+    assert_eq!(end().await.unwrap_err().reason, "Unavailable");
+    scene.runtime.exit("c1", 0);
+    assert_eq!(end().await, Ok(()));
+}
+
+#[tokio::test]
 async fn logs_of_this_run_and_the_one_before_come_through_a_tunnel() {
     let scene = scene(&[pod("web").into()]).await;
     scene.server.status(&uid("web"), "it runs", is_ready).await;
