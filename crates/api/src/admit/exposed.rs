@@ -75,6 +75,13 @@ fn of_variable(container: &Container, at: usize) -> Option<&str> {
 
 /// The keys of a secret are unknown here: it is assumed to be the source unless a config map could be.
 fn of_sources<'a>(container: &'a Container, name: &str) -> Option<&'a str> {
+    // Such as a shell's `$((1+1))` or `$(cat file)`.
+    if !name
+        .chars()
+        .all(|letter| letter.is_ascii_alphanumeric() || "-._".contains(letter))
+    {
+        return None;
+    }
     let mut possible = container
         .env_from
         .iter()
@@ -136,7 +143,8 @@ mod tests {
         let indirect = warned(json!({ "env": [secret, url], "command": ["web", "$(URL)"] }));
         assert!(indirect[0].starts_with("spec.containers[0].command[1]: $(URL) comes from the secret db"));
         let whole = json!([{ "prefix": "DB_", "secretRef": { "name": "db" } }]);
-        let whole = warned(json!({ "envFrom": whole, "args": ["$(DB_PASSWORD)", "$(OTHER)"] }));
+        let whole =
+            warned(json!({ "envFrom": whole, "args": ["$(DB_PASSWORD)", "$(OTHER)", "$(DB_N + 1)"] }));
         assert_eq!(whole.len(), 1, "{whole:?}");
     }
 
