@@ -26,7 +26,9 @@ impl Rules for VolumeSnapshot {
         validate::claim::snapshot(self, &root.field("spec"), errors);
     }
 
+    /// snapshot-controller writes the default class into a snapshot that names none.
     fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
-        validate::meta::same(&old.spec, &self.spec, &root.field("spec"), errors);
+        let spec = root.field("spec");
+        validate::meta::same(&old.spec.source, &self.spec.source, &spec.field("source"), errors);
     }
 }

@@ -193,3 +193,25 @@ fn pod_addresses_of_a_node_stay() {
         "#]],
     );
 }
+
+#[test]
+fn a_snapshot_takes_a_class_later_and_keeps_its_source() {
+    let snapshot = json!({
+        "apiVersion": "snapshot.storage.k8s.io/v1", "kind": "VolumeSnapshot", "metadata": { "name": "monday" },
+        "spec": { "source": { "persistentVolumeClaimName": "data" } },
+    });
+    let errors = |pointer: &str, field: &str| {
+        let mut new = snapshot.clone();
+        new.pointer_mut(pointer).expect("it is there")[field] = "other".into();
+        Vec::from_iter(
+            validate::update(&object(snapshot.clone()), &object(new))
+                .into_iter()
+                .map(|error| error.field),
+        )
+    };
+    assert_eq!(errors("/spec", "volumeSnapshotClassName"), [""; 0]);
+    assert_eq!(
+        errors("/spec/source", "persistentVolumeClaimName"),
+        ["spec.source"]
+    );
+}

@@ -2,8 +2,9 @@
 //! content out, or for skep's own volumes the `snapshotter`.
 
 use skep_api::{
-    Counterpart, Kind, ObjectKey, PersistentVolume, ReclaimPolicy, Resource, Time, VolumeSnapshot,
-    VolumeSnapshotClass, VolumeSnapshotError, VolumeSnapshotStatus, format::COUNTERPARTS_SINCE,
+    Counterpart, Kind, ObjectKey, PersistentVolume, ReclaimPolicy, Resource, StorageDriver, Time,
+    VolumeSnapshot, VolumeSnapshotClass, VolumeSnapshotError, VolumeSnapshotStatus,
+    format::COUNTERPARTS_SINCE,
 };
 use skep_state::{Change, Handover, State, StateEvent};
 
@@ -86,7 +87,7 @@ fn next(ctx: &Context<'_>, snapshot: &VolumeSnapshot) -> Option<Change> {
         return Some(change);
     }
     if ctx.state.is_handed_over(Counterpart::SnapshotController) {
-        return None;
+        return missing_class(ctx.state, snapshot, volume).map(Change::create);
     }
     if snapshot.metadata.is_deleting() {
         if let Some(content) = content {
@@ -120,6 +121,41 @@ fn next(ctx: &Context<'_>, snapshot: &VolumeSnapshot) -> Option<Change> {
             ..snapshot.clone()
         })
     })
+}
+
+/// skep needs no class for its own volumes, but snapshot-controller neither takes nor deletes a snapshot without one.
+fn missing_class(
+    state: &State,
+    snapshot: &VolumeSnapshot,
+    copy: Option<&PersistentVolume>,
+) -> Option<VolumeSnapshotClass> {
+    let claim = ObjectKey::new(
+        &snapshot.metadata.namespace,
+        &snapshot.spec.source.persistent_volume_claim_name,
+    );
+    let (driver, _) = provision::bound(state, &claim).ok().or(copy)?.driver()?;
+    let name = match driver {
+        StorageDriver::Local => "skep-local",
+        StorageDriver::Replicated => "skep-replicated",
+        _ => return None,
+    };
+    let is_in_the_way = |class: &VolumeSnapshotClass| {
+        class.metadata.name == name || class.is_default() && class.driver == driver.name()
+    };
+    if !snapshot.spec.volume_snapshot_class_name.is_empty() || state.list(None).any(is_in_the_way) {
+        return None;
+    }
+    let mut class = VolumeSnapshotClass {
+        driver: driver.name().to_owned(),
+        deletion_policy: deletion_policy(state, snapshot).ok()?,
+        ..VolumeSnapshotClass::default()
+    };
+    name.clone_into(&mut class.metadata.name);
+    class
+        .metadata
+        .annotations
+        .insert(VolumeSnapshotClass::IS_DEFAULT.to_owned(), "true".to_owned());
+    Some(class)
 }
 
 fn status(snapshot: &VolumeSnapshot, volume: &PersistentVolume, now: Time) -> VolumeSnapshotStatus {

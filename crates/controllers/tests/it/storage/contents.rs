@@ -95,6 +95,38 @@ fn a_retained_snapshot_comes_back_by_its_handle_and_is_erased_by_its_last_conten
 }
 
 #[test]
+fn the_real_controller_finds_a_default_class_for_a_snapshot_that_names_none() {
+    let mut store = Store::with_contents();
+    store.used("data", "2Gi", "");
+    store.take("monday", "source: {persistentVolumeClaimName: data}");
+    assert_eq!(store.led.state.count(Kind::VolumeSnapshotClass), 0);
+    let system = ObjectKey::cluster(skep_controllers::SYSTEM_NAMESPACE);
+    if store.led.state.object(Kind::Namespace, &system).is_none() {
+        store.led.create(skep_test_kit::namespace(&system.name).object());
+        store.run();
+    }
+    let mut system = store
+        .led
+        .state
+        .get::<skep_api::Namespace>(&system)
+        .unwrap()
+        .clone();
+    let annotations = &mut system.metadata.annotations;
+    annotations.insert(
+        skep_api::marks::SERVED_BY.to_owned(),
+        "snapshot-controller=program".to_owned(),
+    );
+    store.led.apply(vec![Change::update(system)]);
+    store.run();
+    let classes = store.led.state.list::<skep_api::VolumeSnapshotClass>(None);
+    let classes = classes.map(|class| (&*class.driver, class.is_default(), class.deletion_policy));
+    assert_eq!(
+        Vec::from_iter(classes),
+        [("skep.io/local", true, skep_api::ReclaimPolicy::Delete)]
+    );
+}
+
+#[test]
 fn a_handle_never_leads_to_the_volume_of_a_claim() {
     let mut store = Store::with_contents();
     store.used("data", "2Gi", "");
