@@ -71,7 +71,9 @@ pub fn ignored(service: &Service) -> Vec<String> {
     let line = |(key, value): (&String, &String)| {
         let name = METALLB_PREFIXES
             .into_iter()
-            .find_map(|prefix| key.strip_prefix(prefix))?;
+            .find_map(|prefix| key.strip_prefix(prefix))
+            // MetalLB writes this one.
+            .filter(|name| *name != "ip-allocated-from-pool")?;
         let effective = service.metallb_annotation(name).map_or("", |(_, value)| value);
         let why = if !HONOURED.contains(&name) {
             format!(

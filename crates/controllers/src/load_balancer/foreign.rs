@@ -1,8 +1,8 @@
 //! Addresses that another controller has published in the status of an Ingress or a Service.
 
-use skep_admission::load_balancer::metallb::has_allocated;
+use skep_admission::load_balancer::{demand::Demand, metallb::has_allocated};
 use skep_api::{Object, ObjectMeta, Resource, Service};
-use skep_state::{Change, Precondition};
+use skep_state::{Change, Precondition, State};
 
 use crate::EventNote;
 
@@ -20,10 +20,25 @@ pub(crate) fn publisher(meta: &ObjectMeta) -> Option<&str> {
     Some(&entry.manager)
 }
 
-/// The [`publisher`] of a Service's addresses, if it has any, and skep has not inherited them from MetalLB.
-pub(super) fn of_service(service: &Service) -> Option<&str> {
-    let is_inherited = has_allocated(service) && service.exposure().is_some();
-    publisher(&service.metadata).filter(|_| !service.status.load_balancer.ingress.is_empty() && !is_inherited)
+/// The [`publisher`] of a Service's addresses, if it has any, and skep has not inherited them from MetalLB with their pool.
+pub(super) fn of_service<'a>(state: &State, service: &'a Service) -> Option<&'a str> {
+    if service.status.load_balancer.ingress.is_empty() {
+        return None;
+    }
+    match (has_allocated(service), service.exposure()) {
+        (true, Some(_)) => None,
+        (true, None)
+            if matches!(
+                Demand::of(state, service, service.families()[0]),
+                Ok(Demand::Kept(..))
+            ) =>
+        {
+            None
+        }
+        // MetalLB does not write the status of a Service that keeps the address that skep gave it.
+        (true, None) => publisher(&service.metadata).or(Some("MetalLB")),
+        (false, _) => publisher(&service.metadata),
+    }
 }
 
 /// The event for an object that skep would publish addresses for.

@@ -7,6 +7,7 @@ use std::{
 
 use skep_admission::load_balancer::{
     demand::{Demand, Unmet},
+    metallb::has_allocated,
     sharing,
 };
 use skep_api::{
@@ -37,7 +38,9 @@ struct Ledger<'a> {
 
 impl FreeAddresses {
     pub(super) fn of(state: &State) -> Self {
-        let services = state.list::<Service>(None).filter(|service| is_ours(service));
+        let services = state
+            .list::<Service>(None)
+            .filter(|service| is_ours(state, service));
         let demands = services.flat_map(|service| {
             let all = Demand::all(state, service).into_iter();
             all.filter_map(move |(family, demand)| Some((service, family, demand.ok()?)))
@@ -87,7 +90,7 @@ impl<'a> Ledger<'a> {
             for address in listed.filter_map(|one| one.ip.parse().ok()) {
                 if service.exposure() == Some(Exposure::Pool) {
                     ledger.holders.entry(address).or_default().push(service);
-                } else if !is_ours(service) {
+                } else if !is_ours(state, service) || has_allocated(service) {
                     ledger.foreign.insert(address, service);
                 }
             }
@@ -181,10 +184,10 @@ impl<'a> Ledger<'a> {
     }
 }
 
-fn is_ours(service: &Service) -> bool {
+fn is_ours(state: &State, service: &Service) -> bool {
     service.may_have_own_balancer()
         && !service.metadata.is_deleting()
-        && foreign::of_service(service).is_none()
+        && foreign::of_service(state, service).is_none()
 }
 
 fn exhausted(pools: &[&AddressPool]) -> Unmet {

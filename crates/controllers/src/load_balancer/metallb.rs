@@ -69,7 +69,9 @@ impl Controller for MetallbPoolController {
                 .extend(problems.map(|problem| warning(object, "NotHonoured", problem)));
         }
         let runs = metallb::runs(state);
-        sources.retain(|source| !runs && is_trusted(state, &source.metadata.namespace));
+        sources.retain(|source| {
+            !runs && is_trusted(state, &source.metadata.namespace) && !goes_with_metallb(state, source)
+        });
         for copy in copies(state).filter(|copy| !sources.iter().any(|source| is_copy_of(copy, source))) {
             result
                 .changes
@@ -93,6 +95,18 @@ impl Controller for MetallbPoolController {
         result.events.retain(|note| !is_recorded(state, note));
         result
     }
+}
+
+/// MetalLB's manifest has its namespace, so its removal deletes the pools too. A copy would hold the Services' addresses for a moment,
+/// and then take them with it.
+fn goes_with_metallb(state: &State, source: &CustomObject) -> bool {
+    let namespace = state.get::<Namespace>(&ObjectKey::cluster(&source.metadata.namespace));
+    namespace.is_some_and(|namespace| namespace.metadata.is_deleting())
+}
+
+/// True if there is an IPAddressPool, which may be about to get its copy.
+pub(super) fn has_pools(state: &State) -> bool {
+    !objects(state, POOLS).is_empty()
 }
 
 /// Brings the copy up to date. An invalid source leaves it as it is, and the Services at their addresses.

@@ -99,7 +99,8 @@ impl Controller for LoadBalancerController {
             return result;
         };
         let is_ours = service.may_have_own_balancer() && !service.metadata.is_deleting();
-        if is_ours && needs_own_class(ctx.state, service) && foreign::of_service(service).is_none() {
+        if is_ours && needs_own_class(ctx.state, service) && foreign::of_service(ctx.state, service).is_none()
+        {
             let mut claimed = service.clone();
             claimed.spec.load_balancer_class = Some(Service::OWN_BALANCER.to_owned());
             result.changes.push(Change::update(claimed));
@@ -113,7 +114,7 @@ impl Controller for LoadBalancerController {
                 .extend((!is_recorded(ctx.state, &note)).then_some(note));
         }
         let known = Condition::find(&service.status.conditions, Exposure::CONDITION);
-        let publisher = foreign::of_service(service).filter(|_| !is_inherited(ctx.state, service));
+        let publisher = foreign::of_service(ctx.state, service);
         let status = if is_ours && other.is_none() && publisher.is_none() {
             let outcome = outcome(ctx, service);
             result.events.extend(warnings(ctx.state, service, &outcome));
@@ -135,6 +136,14 @@ impl Controller for LoadBalancerController {
                 .retain(|condition| !own.contains(&condition.r#type.as_str()));
             status
         } else {
+            let is_orphaned =
+                is_ours && other.is_none() && has_allocated(service) && !metallb::has_pools(ctx.state);
+            let note = publisher
+                .filter(|_| is_orphaned)
+                .map(|publisher| foreign::note(service, NAME, publisher));
+            result
+                .events
+                .extend(note.filter(|note| !is_recorded(ctx.state, note)));
             return result;
         };
         if status != service.status {
@@ -158,15 +167,6 @@ pub(crate) fn other_controller(state: &State, service: &Service) -> Option<&'sta
     let has_pools = || state.list::<AddressPool>(None).next().is_some();
     (service.exposure().is_none() && is_on_cloud(state) && !has_pools())
         .then_some("the cluster is on a cloud, so skep leaves the address to the cloud controller manager")
-}
-
-/// True if MetalLB has given the address from a pool that skep serves now.
-fn is_inherited(state: &State, service: &Service) -> bool {
-    has_allocated(service)
-        && matches!(
-            Demand::of(state, service, service.families()[0]),
-            Ok(Demand::Kept(..))
-        )
 }
 
 /// The new events: why the Service has no address or not the requested one, and annotations without effect.

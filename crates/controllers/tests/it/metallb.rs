@@ -172,7 +172,6 @@ fn annotations_without_effect_are_reported_at_the_write_and_as_events() {
     let service = balancer("web", annotations, &port(80));
     let warnings = skep_admission::check(&sim.state, &service).unwrap();
     expect![[r#"
-        metadata.annotations[metallb.io/ip-allocated-from-pool]: has no effect: of MetalLB's annotations, skep honours loadBalancerIPs, address-pool, allow-shared-ip
         metadata.annotations[metallb.io/loadBalancerIPs]: has an address of IPv6, which is left out: it is not in the Service's ipFamilies
         metadata.annotations[metallb.universe.tf/address-pool]: has no effect: metallb.io/address-pool takes precedence"#]].assert_eq(&warnings.join("\n"));
     sim.create(service);
@@ -580,4 +579,55 @@ fn pools_are_left_to_a_metallb_that_runs_even_for_a_class_only() {
         "{}",
         reported(&sim)
     );
+}
+
+#[test]
+fn an_address_that_metallb_has_kept_outlasts_its_removal_with_and_without_the_pool() {
+    const LAN: &str = "spec: {addresses: [192.168.1.8/30]}";
+    for keeps_pool in [true, false] {
+        let mut sim = crate::counterparts::site();
+        sim.create(namespace("metallb-system"));
+        apply(&mut sim, "IPAddressPool", "lan", LAN);
+        for name in ["first", "web"] {
+            sim.create(balancer(name, "", &port(80)));
+            sim.settle();
+        }
+        sim.delete::<Service>("first", Propagation::Background);
+        crate::counterparts::install(&mut sim, skep_api::Counterpart::MetalLb);
+        annotate(&mut sim, "web", "metallb.io/ip-allocated-from-pool", "lan");
+        if !keeps_pool {
+            let kind = sim
+                .state
+                .catalog()
+                .defined_by("ipaddresspools.metallb.io")
+                .unwrap();
+            let pool = sim.state.objects(kind, None).next().unwrap().clone();
+            sim.propose(Change::delete(&pool, DeleteOptions::default()))
+                .unwrap();
+        }
+        events(&mut sim);
+        sim.delete::<skep_api::Deployment>("metallb", Propagation::Background);
+        sim.settle();
+        let address = |sim: &Sim| {
+            sim.get::<Service>("web").status.load_balancer.ingress[0]
+                .ip
+                .clone()
+        };
+        assert_eq!(address(&sim), "192.168.1.9");
+        let events = events(&mut sim);
+        assert_eq!(events.contains("web ForeignStatus"), !keeps_pool, "{events}");
+        assert!(!events.contains("AnnotationIgnored"), "{events}");
+        if !keeps_pool {
+            apply(&mut sim, "IPAddressPool", "lan", LAN);
+        }
+        assert!(
+            reported(&sim).starts_with("web at [192.168.1.9]"),
+            "{}",
+            reported(&sim)
+        );
+        assert_eq!(
+            sim.get::<Service>("web").exposure(),
+            Some(skep_api::Exposure::Pool)
+        );
+    }
 }
