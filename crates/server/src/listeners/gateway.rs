@@ -5,7 +5,7 @@ use std::{net::IpAddr, sync::Arc};
 
 use futures::{FutureExt, future::BoxFuture};
 use http::{
-    HeaderMap, Request, StatusCode, Uri,
+    HeaderMap, HeaderValue, Request, StatusCode, Uri,
     header::{CONTENT_TYPE, HOST},
     request::Parts,
     uri::Authority,
@@ -114,6 +114,9 @@ impl Gateway {
             && let Ok(warning) = format!("299 - {:?}", copy.notice(crate::clock::now())).try_into()
         {
             response.headers_mut().append(http::header::WARNING, warning);
+        }
+        if let Some(message) = response.headers_mut().get_mut(Status::GRPC_MESSAGE) {
+            unescape_punctuation(message);
         }
         if let Some(audited) = &mut audited {
             audited.code = Some(status_of(&response).as_u16());
@@ -302,6 +305,16 @@ impl Destination {
     }
 }
 
+/// tonic escapes `?` and `#` without need, and Node's library leaves just these two escaped.
+fn unescape_punctuation(message: &mut HeaderValue) {
+    let text = message
+        .to_str()
+        .map(|text| text.replace("%3F", "?").replace("%23", "#"));
+    if let Ok(Ok(plain)) = text.map(HeaderValue::try_from) {
+        *message = plain;
+    }
+}
+
 /// A failed gRPC call counts with the status that it would have over REST.
 fn status_of(response: &Response) -> StatusCode {
     let failed =
@@ -315,4 +328,21 @@ fn status_of(response: &Response) -> StatusCode {
 fn host(uri: &Uri, headers: &HeaderMap) -> Option<Authority> {
     let stated = || Authority::try_from(headers.get(HOST)?.as_bytes()).ok();
     uri.authority().cloned().or_else(stated)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_error_has_plain_punctuation_and_keeps_its_meaning() {
+        let text = "did you mean `a#b`? not %3F";
+        let mut headers = Status::invalid_argument(text).into_http::<()>().headers().clone();
+        unescape_punctuation(headers.get_mut(Status::GRPC_MESSAGE).unwrap());
+        assert_eq!(
+            headers[Status::GRPC_MESSAGE],
+            "did%20you%20mean%20%60a#b%60?%20not%20%253F"
+        );
+        assert_eq!(Status::from_header_map(&headers).unwrap().message(), text);
+    }
 }

@@ -151,8 +151,8 @@ mod tests {
 
     use super::*;
 
-    #[test]
-    fn pages_go_on_across_kinds_and_end_by_count_or_bytes() {
+    #[tokio::test]
+    async fn pages_go_on_across_kinds_and_end_by_count_or_bytes() {
         let objects = [
             namespace("default").object(),
             deployment("b", 1).object(),

@@ -107,7 +107,7 @@ async fn the_retry_of_an_applied_plan_succeeds_and_writes_nothing() {
             .into_inner()
             .written;
         assert_eq!(
-            Vec::from_iter(written.iter().map(|one| one.result())),
+            Vec::from_iter(written.iter().map(skep_proto::WriteResponse::result)),
             [result; 2]
         );
     }

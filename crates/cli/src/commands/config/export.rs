@@ -95,7 +95,6 @@ mod tests {
             certificate_pem: "certificate".to_owned(),
             ca_bundle_pem: "bundle".to_owned(),
             servers: vec!["10.0.0.1:7443".to_owned(), "[fd00::2]:7443".to_owned()],
-            ..RenewResponse::default()
         };
         entries(&issued, key)
     }

@@ -385,6 +385,7 @@ fn of_container(wait: Wait, container: &Container, status: Option<&ContainerStat
     };
     Wait {
         container: container.name.clone(),
+        image: container.image.clone(),
         container_reason: reason.cloned().unwrap_or_default(),
         exit_code: end.map(|end| end.exit_code),
         ..wait
