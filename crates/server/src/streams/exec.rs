@@ -104,11 +104,6 @@ async fn begin(
     Ok(relay(&streams.replica.shutdown, outputs, pipe_down(input, down)))
 }
 
-/// True for the last message of a complete answer.
-pub(super) fn is_exit(answer: &ExecOutput) -> bool {
-    matches!(answer.output, Some(Output::ExitCode(_)))
-}
-
 fn output(answer: Up) -> Option<ExecOutput> {
     let output = match answer {
         Up::Stdout(data) => Output::Stdout(data),

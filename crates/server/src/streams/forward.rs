@@ -9,7 +9,9 @@ use std::{
 use futures::{Stream, StreamExt, TryStreamExt, future::pending};
 use skep_api::{Node, ObjectKey};
 use skep_grpc::peer_client::PeerClient;
-use skep_proto::{ExecInput, ExecOutput, LogChunk, LogsRequest, PingRequest, PingResponse};
+use skep_proto::{
+    ExecInput, ExecOutput, LogChunk, LogsRequest, PingRequest, PingResponse, exec_output::Output,
+};
 use skep_state::State;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, transport::Channel};
@@ -19,7 +21,6 @@ use crate::{
     failure::Failure,
     streams::{
         Inputs,
-        exec::is_exit,
         relay::{relay, until_last},
     },
 };
@@ -74,6 +75,11 @@ pub(crate) async fn exec_elsewhere(
         }
         Err(status) => Err(peer_error(status)),
     })
+}
+
+/// True for the last message of a complete answer.
+fn is_exit(answer: &ExecOutput) -> bool {
+    matches!(answer.output, Some(Output::ExitCode(_)))
 }
 
 /// A client's messages until it aborts. A named type, because rustc cannot prove a call with boxed combinators to be `Send`.
