@@ -74,7 +74,12 @@ impl Message {
         // Every group has these two.
         let is_shared = matches!(kind, "Status" | "DeleteOptions")
             && TABLE.kinds.keys().any(|(known, _)| *known == api_version);
-        let api_version = if is_shared { "meta.k8s.io/v1" } else { api_version };
+        let api_version = match (api_version, kind) {
+            _ if is_shared => "meta.k8s.io/v1",
+            // client-go's `Evict` still sends this version, which has the same fields.
+            ("policy/v1beta1", "Eviction") => "policy/v1",
+            _ => api_version,
+        };
         let kinds: &HashMap<(&str, &str), usize> = &TABLE.kinds;
         kinds
             .get(&(api_version, kind))

@@ -216,3 +216,11 @@ fn a_bad_body_is_refused_with_its_fault() {
         the body has messages nested deeper than 60"#]]
     .assert_eq(&refusals.map(|result| result.unwrap_err().to_string()).join("\n"));
 }
+
+#[test]
+fn an_eviction_of_the_beta_version_is_read_as_the_cluster_autoscaler_sends_it() {
+    let eviction = json!({
+        "apiVersion": "policy/v1beta1", "kind": "Eviction", "metadata": { "name": "web" }, "deleteOptions": { "gracePeriodSeconds": 30 },
+    });
+    assert_eq!(round_trip(&eviction), Ok(eviction));
+}
