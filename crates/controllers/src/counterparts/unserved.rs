@@ -9,7 +9,7 @@ use skep_net_gateway::{GatewayKind, check_class};
 use skep_state::{Handover, State};
 
 use super::installation::Installation;
-use crate::load_balancer::other_controller;
+use crate::load_balancer::{is_left_by_metallb, other_controller};
 
 /// The definitions of a program whose objects its counterpart does not serve.
 const ONLY_FOR_PROGRAM: [(Counterpart, &str); 4] = [
@@ -122,6 +122,9 @@ fn of_ingress(state: &State, ingress: &Ingress) -> Option<String> {
 }
 
 fn of_service(state: &State, service: &Service) -> Option<String> {
+    if is_left_by_metallb(state, service) {
+        return Some("no node announces its address, which MetalLB has given from a pool that is gone: apply that IPAddressPool again, or clear status.loadBalancer".to_owned());
+    }
     if service.spec.r#type != ServiceType::LoadBalancer || !service.status.load_balancer.ingress.is_empty() {
         return None;
     }

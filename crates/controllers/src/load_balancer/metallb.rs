@@ -104,11 +104,6 @@ fn goes_with_metallb(state: &State, source: &CustomObject) -> bool {
     namespace.is_some_and(|namespace| namespace.metadata.is_deleting())
 }
 
-/// True if there is an IPAddressPool, which may be about to get its copy.
-pub(super) fn has_pools(state: &State) -> bool {
-    !objects(state, POOLS).is_empty()
-}
-
 /// Brings the copy up to date. An invalid source leaves it as it is, and the Services at their addresses.
 fn follow(
     ctx: &Context<'_>,

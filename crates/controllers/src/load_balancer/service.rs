@@ -7,7 +7,7 @@ use skep_admission::{
     load_balancer::{
         cloud::{is_on_cloud, needs_own_class},
         demand::{Demand, Unmet},
-        metallb::{has_allocated, is_installed as is_metallb_installed},
+        metallb::{has_allocated, is_installed as is_metallb_installed, runs},
         proxy_ports, request, sharing,
     },
 };
@@ -136,14 +136,6 @@ impl Controller for LoadBalancerController {
                 .retain(|condition| !own.contains(&condition.r#type.as_str()));
             status
         } else {
-            let is_orphaned =
-                is_ours && other.is_none() && has_allocated(service) && !metallb::has_pools(ctx.state);
-            let note = publisher
-                .filter(|_| is_orphaned)
-                .map(|publisher| foreign::note(service, NAME, publisher));
-            result
-                .events
-                .extend(note.filter(|note| !is_recorded(ctx.state, note)));
             return result;
         };
         if status != service.status {
@@ -167,6 +159,15 @@ pub(crate) fn other_controller(state: &State, service: &Service) -> Option<&'sta
     let has_pools = || state.list::<AddressPool>(None).next().is_some();
     (service.exposure().is_none() && is_on_cloud(state) && !has_pools())
         .then_some("the cluster is on a cloud, so skep leaves the address to the cloud controller manager")
+}
+
+/// True if MetalLB has left the Service an address that is of no pool, so that no node announces it.
+pub(crate) fn is_left_by_metallb(state: &State, service: &Service) -> bool {
+    has_allocated(service)
+        && service.may_have_own_balancer()
+        && !runs(state)
+        && foreign::of_service(state, service).is_some()
+        && !is_on_cloud(state)
 }
 
 /// The new events: why the Service has no address or not the requested one, and annotations without effect.

@@ -615,7 +615,10 @@ fn an_address_that_metallb_has_kept_outlasts_its_removal_with_and_without_the_po
         };
         assert_eq!(address(&sim), "192.168.1.9");
         let events = events(&mut sim);
-        assert_eq!(events.contains("web ForeignStatus"), !keeps_pool, "{events}");
+        assert_eq!(
+            skep_controllers::unserved(&sim.state).len(),
+            usize::from(!keeps_pool)
+        );
         assert!(!events.contains("AnnotationIgnored"), "{events}");
         if !keeps_pool {
             apply(&mut sim, "IPAddressPool", "lan", LAN);
