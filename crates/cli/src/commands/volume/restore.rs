@@ -7,7 +7,11 @@ use clap::Args;
 use skep_api::{
     AccessMode, ClaimPhase, PersistentVolumeClaim, Quantity, STORAGE, convert, well_known::FROM_BACKUP,
 };
-use skep_client::{Context, ResourceId, errors, writes::write_options};
+use skep_client::{
+    Context, ResourceId,
+    errors::{self, ErrorKind},
+    writes::write_options,
+};
 use skep_deploy::volume::{Target, abandon, fill, find};
 use skep_proto::CreateRequest;
 
@@ -19,6 +23,8 @@ use crate::{
     args::write::{DryRun, Validate},
     output,
 };
+
+const CONFLICTS_MAX: usize = 5;
 
 #[derive(Args, Debug)]
 pub(super) struct RestoreArgs {
@@ -43,7 +49,14 @@ pub(super) struct RestoreArgs {
 pub(super) async fn run(args: &RestoreArgs, ctx: &Context) -> anyhow::Result<()> {
     let id = claim_id(ctx, &args.claim);
     let content = file::verify(&args.file).await?;
-    prepare(args, &id, &content, ctx).await?;
+    for attempt in 0.. {
+        match prepare(args, &id, &content, ctx).await {
+            // A claim that was just created gets its first status meanwhile.
+            Err(error) if ErrorKind::of(&error) == ErrorKind::Conflict && attempt < CONFLICTS_MAX => {}
+            Err(error) => return Err(error),
+            Ok(()) => break,
+        }
+    }
     let waits = format!(
         "claim {} still waits for its backup (repeat the command; with --replace for another size or node)",
         id.name
