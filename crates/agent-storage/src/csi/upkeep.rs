@@ -69,7 +69,7 @@ pub(super) async fn run(storage: &Arc<Storage>) {
 
 /// The driver's figures for a volume that a pod of this node has.
 pub(crate) async fn usage(storage: &Storage, volume: &PersistentVolume) -> Result<VolumeUsage> {
-    let name = volume.external().map(skep_api::CsiVolumeSource::unique_name);
+    let name = volume.external().map(|source| source.unique_name());
     let is_it = |one: &&Publication| one.progress == Progress::Published && Some(one.unique_name()) == name;
     let publication = storage
         .csi

@@ -37,7 +37,7 @@ impl Wanted {
             Some(key) => {
                 let claim = storage.objects.claim(&key)?;
                 let volume = storage.objects.volume(&claim.spec.volume_name)?;
-                let source = volume.external()?.clone();
+                let source = volume.external()?.into_owned();
                 (Some((claim, volume)), source)
             }
             None => (None, pod.inline_source(volume)?),

@@ -45,6 +45,7 @@ mod issuer;
 mod job;
 mod job_policy;
 mod limit_range;
+mod migrated_source;
 mod mutating_policy;
 mod namespace;
 mod network_policy;

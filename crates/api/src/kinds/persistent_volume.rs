@@ -1,7 +1,10 @@
 //! Persistent volumes and their sources.
 
+use std::borrow::Cow;
+
 use serde::{Deserialize, Serialize};
 
+use super::migrated_source;
 use crate::{
     CsiVolumeSource, ForeignPersistentSource, HostPathVolumeSource, Kind, NfsVolumeSource, Node,
     NodeCondition, NodeConditionType, NodeSelector, ObjectKey, ObjectMeta, ObjectReference, Quantity,
@@ -64,7 +67,7 @@ pub struct PersistentVolumeSpec {
     /// The VolumeAttributesClass whose parameters the volume has.
     #[serde(skip_serializing_if = "is_default")]
     pub volume_attributes_class_name: Option<String>,
-    /// A source for which skep has no driver.
+    /// A source for which skep has no driver of its own.
     #[serde(flatten)]
     pub foreign: ForeignPersistentSource,
 }
@@ -235,9 +238,21 @@ impl PersistentVolume {
         Some((StorageDriver::named(&source.driver)?, source))
     }
 
-    /// The source, if its driver is a CSI driver and not one of skep's own.
-    pub fn external(&self) -> Option<&CsiVolumeSource> {
-        self.spec.csi.as_ref().filter(|_| self.driver().is_none())
+    /// The source, if its driver is a CSI driver and not one of skep's own. A source such as `awsElasticBlockStore` is
+    /// translated for its driver.
+    pub fn external(&self) -> Option<Cow<'_, CsiVolumeSource>> {
+        match &self.spec.csi {
+            Some(source) => self.driver().is_none().then_some(Cow::Borrowed(source)),
+            None => migrated_source::translate(self).map(Cow::Owned),
+        }
+    }
+
+    /// The name of the driver of [`Self::external`].
+    pub fn external_driver(&self) -> Option<&str> {
+        match self.external()? {
+            Cow::Borrowed(source) => Some(&source.driver),
+            Cow::Owned(_) => migrated_source::driver(self),
+        }
     }
 
     /// The node that provisions, expands and erases the volume; `None` for a volume that people manage.

@@ -158,16 +158,9 @@ impl StorageClass {
 
     /// The CSI driver to which Kubernetes hands the claims of this class, if its provisioner is a former part of Kubernetes.
     pub fn migrated_to(&self) -> Option<&'static str> {
-        Some(match self.provisioner.strip_prefix("kubernetes.io/")? {
-            "aws-ebs" => "ebs.csi.aws.com",
-            "azure-disk" => "disk.csi.azure.com",
-            "azure-file" => "file.csi.azure.com",
-            "cinder" => "cinder.csi.openstack.org",
-            "gce-pd" => "pd.csi.storage.gke.io",
-            "portworx-volume" => "pxd.portworx.com",
-            "vsphere-volume" => "csi.vsphere.vmware.com",
-            _ => return None,
-        })
+        let provisioner = self.provisioner.strip_prefix("kubernetes.io/")?;
+        let mut drivers = super::migrated_source::DRIVERS.iter();
+        drivers.find(|one| one.1 == provisioner).map(|one| one.2)
     }
 
     /// The program that provisions its volumes.

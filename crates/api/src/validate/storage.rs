@@ -80,7 +80,7 @@ pub(crate) fn volume(volume: &PersistentVolume, path: &Path<'_>, errors: &mut Er
     let spec = &volume.spec;
     size(&spec.capacity, &path.field("capacity"), errors);
     access_modes(&spec.access_modes, &path.field("accessModes"), errors);
-    source(spec, path, errors);
+    source(volume, path, errors);
     if let Some(class) = &spec.volume_attributes_class_name {
         meta::reference(class, &path.field("volumeAttributesClassName"), errors);
         if spec.csi.is_none() {
@@ -118,7 +118,8 @@ pub(crate) fn volume(volume: &PersistentVolume, path: &Path<'_>, errors: &mut Er
     }
 }
 
-fn source(spec: &PersistentVolumeSpec, path: &Path<'_>, errors: &mut Errors) {
+fn source(volume: &PersistentVolume, path: &Path<'_>, errors: &mut Errors) {
+    let spec = &volume.spec;
     let mut set = vec![
         ("hostPath", spec.host_path.is_some()),
         ("local", spec.local.is_some()),
@@ -128,7 +129,7 @@ fn source(spec: &PersistentVolumeSpec, path: &Path<'_>, errors: &mut Errors) {
     set.extend(spec.foreign.names().map(|name| (name, true)));
     exactly_one(&set, path, errors);
     spec.foreign.validate(path, errors);
-    if let Some(name) = spec.foreign.name() {
+    if let Some(name) = spec.foreign.name().filter(|_| volume.external().is_none()) {
         errors.warn(
             &path.field(name),
             "skep has no such driver, so pods with this volume wait",

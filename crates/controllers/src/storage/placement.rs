@@ -307,7 +307,10 @@ impl<'a> Restriction<'a> {
 /// Describes a volume that only other software could attach.
 fn unmountable(volume: &PersistentVolume) -> Option<String> {
     let spec = &volume.spec;
-    if spec.volume_mode == VolumeMode::Block && spec.local.is_none() && volume.external().is_none() {
+    if volume.external().is_some() {
+        return None;
+    }
+    if spec.volume_mode == VolumeMode::Block && spec.local.is_none() {
         return Some("is a block device without the source local or a CSI driver".to_owned());
     }
     Some(format!("needs the driver {}", spec.foreign.name()?))

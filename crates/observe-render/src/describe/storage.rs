@@ -44,7 +44,7 @@ pub(super) fn volume(page: &mut Page, volume: &PersistentVolume) {
     page.field(0, "Access Modes", AccessMode::abbreviate(&spec.access_modes));
     data(page, volume);
     page.heading(0, "Source");
-    if let Some(source) = &spec.csi {
+    if let Some(source) = volume.external().as_deref().or(spec.csi.as_ref()) {
         page.field(1, "Driver", &source.driver);
         page.field(1, "VolumeHandle", &source.volume_handle);
         page.list(1, "VolumeAttributes", pairs(&source.volume_attributes, "="));

@@ -12,7 +12,7 @@ pub(super) fn needed_on(node: &str, object: &Object) -> BTreeSet<Reference> {
     match object {
         Object::Pod(pod) => needed_for(pod),
         Object::PersistentVolume(volume) => volume.external().map_or_else(BTreeSet::new, |source| {
-            driven_by(source)
+            driven_by(&source)
                 .chain([(Kind::VolumeAttachment, source.attachment(node))])
                 .collect()
         }),

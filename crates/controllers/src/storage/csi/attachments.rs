@@ -3,7 +3,10 @@
 //! An agent stages a volume only while it is attached and in the node's `volumesInUse`, and an attachment is deleted only on
 //! condition that the node has not changed. Time never detaches a volume: a silent node may still write to it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    borrow::Cow,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use serde_json::json;
 use skep_api::{
@@ -31,7 +34,7 @@ struct Need<'a> {
     pod: &'a Pod,
     claim: ObjectKey,
     volume: &'a PersistentVolume,
-    source: &'a CsiVolumeSource,
+    source: Cow<'a, CsiVolumeSource>,
 }
 
 impl Controller for AttachmentController {
@@ -231,8 +234,9 @@ fn affected(state: &State, pod: &Pod) -> Vec<String> {
 /// The nodes that need the volume of an attachment. Several persistent volumes may stand for it.
 fn waiting_for(state: &State, attachment: Attachment<'_>) -> Vec<String> {
     let name = attachment.unique_name().unwrap_or_default();
-    let is_it =
-        |source: &CsiVolumeSource| name.ends_with(&source.volume_handle) && source.unique_name() == name;
+    let is_it = |source: Cow<'_, CsiVolumeSource>| {
+        name.ends_with(&source.volume_handle) && source.unique_name() == name
+    };
     let volumes = state
         .list::<PersistentVolume>(None)
         .filter(|volume| volume.external().is_some_and(is_it));

@@ -73,9 +73,9 @@ impl Drivers {
 pub(in crate::storage) fn driver_of<'a>(state: &'a State, key: &ObjectKey) -> Option<&'a str> {
     let claim = state.get::<PersistentVolumeClaim>(key)?;
     if let Some(volume) = state.volume_of(claim) {
-        return Some(&volume.external()?.driver);
+        return volume.external_driver();
     }
-    let provisioner = &class_of(state, claim)?.provisioner;
+    let provisioner = class_of(state, claim)?.served_by();
     state.object(Kind::CSIDriver, &ObjectKey::cluster(provisioner))?;
     Some(provisioner)
 }

@@ -153,6 +153,24 @@ fn a_volume_is_attached_elsewhere_only_once_its_node_and_its_attacher_have_let_g
 }
 
 #[test]
+fn a_volume_with_a_former_source_of_kubernetes_is_attached_by_its_driver() {
+    let mut store = Store::with_driver();
+    store.node_status("b", |node| {
+        node.status.csi_drivers[0].name = "ebs.csi.aws.com".to_owned();
+    });
+    store.led.create(object(
+        "{apiVersion: v1, kind: PersistentVolume, metadata: {name: data}, spec: {storageClassName: manual,
+        accessModes: [ReadWriteOnce], capacity: {storage: 1Gi}, awsElasticBlockStore: {volumeID: vol-1}}}",
+    ));
+    store.led.create(claim("data", "1Gi", "volumeName: data"));
+    store.pod("one", "data", "");
+    assert_eq!(store.attached_to(), "b");
+    let attachment = store.only("VolumeAttachment").unwrap();
+    let name = Attachment(&attachment).unique_name();
+    assert_eq!(name, Some("kubernetes.io/csi/ebs.csi.aws.com^vol-1"));
+}
+
+#[test]
 fn two_persistent_volumes_with_one_handle_are_attached_to_one_node() {
     let mut store = Store::with_driver();
     store.disk("data", "ReadWriteOnce");

@@ -180,7 +180,9 @@ fn class_name(
 
 /// A class that provisions a volume like this one, which has none any more. It goes with the claim's stack.
 fn class_of(volume: &PersistentVolume, name: &str, claim: &Value) -> Value {
-    let source = volume.spec.csi.clone().unwrap_or_default();
+    let external = volume.external();
+    let source = external.as_deref().or(volume.spec.csi.as_ref());
+    let source = source.cloned().unwrap_or_default();
     let mut class = json!({
         "apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": {"name": name},
         "provisioner": source.driver, "parameters": source.volume_attributes, "mountOptions": volume.spec.mount_options,
