@@ -67,7 +67,10 @@ fn source(volume: &Volume, spec: &PodSpec, path: &Path<'_>, errors: &mut Errors)
         );
     }
     if let Some(source) = &volume.host_path {
-        host_path(&source.path, &path.field("hostPath").field("path"), errors);
+        // No path of Windows begins with a slash.
+        if !spec.is_for_windows() || source.path.is_empty() || source.path.contains("..") {
+            host_path(&source.path, &path.field("hostPath").field("path"), errors);
+        }
     }
     if let Some(source) = &volume.projected {
         projected(source, spec, &path.field("projected"), errors);

@@ -218,3 +218,15 @@ fn ephemeral_containers_gates_and_sub_path_expressions_are_validated() {
     "#]],
     );
 }
+
+#[test]
+fn the_paths_of_a_pod_for_windows_get_no_warning() {
+    let warnings = |os: &str| {
+        let mut pod = pod();
+        pod["spec"]["nodeSelector"] = json!({ "kubernetes.io/os": os });
+        pod["spec"]["volumes"] = json!([{ "name": "csi", "hostPath": { "path": r"C:\csi" } }]);
+        pod["spec"]["containers"][0]["volumeMounts"] = json!([{ "name": "csi", "mountPath": r"C:\csi" }]);
+        accepted(pod).warnings.len()
+    };
+    assert_eq!(["windows", "linux"].map(warnings), [0, 2]);
+}
