@@ -79,6 +79,12 @@ pub(super) fn labels(
     put(label::POD_UID, pod.metadata.uid.clone());
     put(label::POD_NAME, pod.metadata.name.clone());
     put(label::POD_NAMESPACE, pod.metadata.namespace.clone());
+    // Falco, cAdvisor and log shippers find a container's pod by the kubelet's labels.
+    put("io.kubernetes.pod.uid", pod.metadata.uid.clone());
+    put("io.kubernetes.pod.name", pod.metadata.name.clone());
+    put("io.kubernetes.pod.namespace", pod.metadata.namespace.clone());
+    let name = container.map_or("POD", |container| &container.name);
+    put("io.kubernetes.container.name", name.to_owned());
     if let (Some(address), false) = (inputs.address, pod.spec.host_network) {
         put(label::POD_ADDRESS, address.to_string());
     }

@@ -14,6 +14,10 @@ fn a_plain_container_is_described_in_full() {
         ContainerSpec {
             name: "skep_web_web_shop_0f3b8c1e_2",
             labels: {
+                "io.kubernetes.container.name": "web",
+                "io.kubernetes.pod.name": "web",
+                "io.kubernetes.pod.namespace": "shop",
+                "io.kubernetes.pod.uid": "0f3b8c1e-0000-4000-8000-000000000001",
                 "skep.io/attempt": "2",
                 "skep.io/cluster": "c1",
                 "skep.io/container-kind": "app",
