@@ -68,8 +68,8 @@ ONLY_SKEP_TRUSTS = {
     ("root purpose", "client"),
     ("root usage", "signatures"),
 }
-# webpki refuses these. The words are those of skep's error.
-ONLY_KUBERNETES_TRUSTS = {("leaf role", "ca"): "basicConstraints=CA:FALSE", ("leaf purpose", "any"): "extended key usage"}
+# webpki refuses this. The words are those of skep's error.
+ONLY_KUBERNETES_TRUSTS = {("leaf role", "ca"): "basicConstraints=CA:FALSE"}
 
 
 @dataclass

@@ -166,11 +166,11 @@ async fn handshake(config: ClientConfig, connection: Connection, host: &str) -> 
 }
 
 /// The usual verification, except that a certificate of the bundle is trusted by itself, as in Go: whoever has issued it, and
-/// also if it is marked as a CA.
+/// also if it is marked as a CA. Any purpose includes that of a server.
 #[derive(Debug)]
 struct Verifier {
     /// `None` accepts any certificate, also one whose signatures webpki cannot check: X.509 v1, or a short RSA key.
-    usual: Option<Arc<WebPkiServerVerifier>>,
+    usual: Option<(Arc<WebPkiServerVerifier>, Arc<RootCertStore>)>,
     bundle: Vec<CertificateDer<'static>>,
     algorithms: WebPkiSupportedAlgorithms,
 }
@@ -189,9 +189,12 @@ impl Verifier {
             Trust::MachineAnd(texts) => texts.as_slice(),
         };
         let bundle = Vec::from_iter(texts.iter().flat_map(|pem| certificates_in(pem)));
-        let by = |roots, if_empty| {
-            let builder = WebPkiServerVerifier::builder_with_provider(roots, crypto_provider());
-            builder.build().map(Some).map_err(|_| if_empty)
+        let by = |roots: Arc<RootCertStore>, if_empty| {
+            let builder = WebPkiServerVerifier::builder_with_provider(roots.clone(), crypto_provider());
+            builder
+                .build()
+                .map(|usual| Some((usual, roots)))
+                .map_err(|_| if_empty)
         };
         let usual = match trust {
             Trust::Any => None,
@@ -210,6 +213,23 @@ impl Verifier {
             bundle,
             algorithms,
         })
+    }
+}
+
+/// The purposes that Go accepts of a server's chain: none, `serverAuth`, or `anyExtendedKeyUsage`.
+struct ServerOrAny;
+
+impl webpki::ExtendedKeyUsageValidator for ServerOrAny {
+    fn validate(&self, purposes: webpki::KeyPurposeIdIter<'_, '_>) -> Result<(), webpki::Error> {
+        const SERVER: &[u8] = &[0x2b, 6, 1, 5, 5, 7, 3, 1];
+        const ANY: &[u8] = &[0x55, 0x1d, 0x25, 0];
+        let purposes = purposes.collect::<Result<Vec<_>, _>>()?;
+        let fits = |id| purposes.contains(&webpki::KeyPurposeId::new(id));
+        if purposes.is_empty() || fits(SERVER) || fits(ANY) {
+            Ok(())
+        } else {
+            Err(webpki::Error::ExtensionValueInvalid)
+        }
     }
 }
 
@@ -241,10 +261,26 @@ impl ServerCertVerifier for Verifier {
         ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        let Some(usual) = &self.usual else {
+        let Some((usual, roots)) = &self.usual else {
             return Ok(ServerCertVerified::assertion());
         };
-        match usual.verify_server_cert(leaf, intermediates, name, ocsp, now) {
+        let mut verdict = usual.verify_server_cert(leaf, intermediates, name, ocsp, now);
+        if let Err(Error::InvalidCertificate(CertificateError::InvalidPurposeContext { .. })) = verdict
+            && let Ok(parsed) = webpki::EndEntityCert::try_from(leaf)
+        {
+            let all = self.algorithms.all;
+            match parsed.verify_for_usage(all, &roots.roots, intermediates, now, ServerOrAny, None, None) {
+                Ok(_) => {
+                    verify_server_name(&ParsedCertificate::try_from(leaf)?, name)?;
+                    return Ok(ServerCertVerified::assertion());
+                }
+                Err(webpki::Error::UnknownIssuer | webpki::Error::InvalidSignatureForPublicKey) => {
+                    verdict = Err(CertificateError::UnknownIssuer.into());
+                }
+                Err(_) => {}
+            }
+        }
+        match verdict {
             // The validity period is checked before the CA flag and the issuer, and has errors of its own.
             Err(Error::InvalidCertificate(
                 CertificateError::Other(_) | CertificateError::UnknownIssuer | CertificateError::BadSignature,
