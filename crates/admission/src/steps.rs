@@ -4,9 +4,10 @@ use crate::{
     load_balancer::cloud,
     plugins::{
         add_ons, attachments, claim, cluster_network_policy, counterparts, default_tolerations, dns_config,
-        host_devices, image_volumes, ingress, limit_ranger, memory_pressure, missing_owners, mutual_tls,
-        own_certificates, pod_defaults, pod_security, priority, rollout_format, run_once, runtime_class,
-        selector, service_account, stack_images, storage_protection, template_warnings, tier, token,
+        host_devices, image_volumes, ingress, label_keys, limit_ranger, memory_pressure, missing_owners,
+        mutual_tls, own_certificates, pod_defaults, pod_security, priority, rollout_format, run_once,
+        runtime_class, selector, service_account, stack_images, storage_protection, template_warnings, tier,
+        token,
     },
     review::Step,
     server_step::ServerStep,
@@ -27,6 +28,7 @@ pub static STEPS: &[Step] = &[
     Step::Server(ServerStep::ObjectValidation),
     Step::Create("LimitRanger/raised", pod_defaults::find_raised_limits),
     Step::Pod("PodDefaults", pod_defaults::spec),
+    Step::Pod("MatchLabelKeys", label_keys::admit),
     Step::Pod("WorkloadTier/placement", tier::admit_placement),
     Step::Pod("LimitRanger/limits", limit_ranger::default_limits),
     Step::Pod("WorkloadTier/requests", tier::admit_requests),
@@ -98,6 +100,7 @@ mod tests {
             ObjectValidation
             LimitRanger/raised
             PodDefaults
+            MatchLabelKeys
             WorkloadTier/placement
             LimitRanger/limits
             WorkloadTier/requests

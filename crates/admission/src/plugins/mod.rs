@@ -11,6 +11,7 @@ pub(crate) mod dns_config;
 pub(crate) mod host_devices;
 pub mod image_volumes;
 pub mod ingress;
+pub(crate) mod label_keys;
 pub(crate) mod limit_ranger;
 pub(crate) mod memory_pressure;
 pub(crate) mod missing_owners;

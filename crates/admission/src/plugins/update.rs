@@ -2,17 +2,18 @@
 
 use skep_api::Pod;
 
-use super::{memory_pressure::MEMORY_PRESSURE, token::VOLUME_NAME};
+use super::{label_keys, memory_pressure::MEMORY_PRESSURE, token::VOLUME_NAME};
 use crate::well_known::{NOT_READY, UNREACHABLE};
 
 /// The keys of the tolerations that admission adds to pods of all classes and tiers.
 const TOLERATED: [&str; 3] = [MEMORY_PRESSURE, NOT_READY, UNREACHABLE];
 
-/// Gives the new version of a pod the priority, token and tolerations of the live one, where it leaves them out.
+/// Gives the new version of a pod the priority, token, tolerations and selectors of the live one, where it leaves them out.
 pub fn keep_additions(live: &Pod, new: &mut Pod) {
     if live.spec == new.spec {
         return;
     }
+    label_keys::keep(live, new);
     let live = &*live.spec;
     let new = &mut *new.spec;
     new.priority = new.priority.or(live.priority);

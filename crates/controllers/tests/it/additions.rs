@@ -80,6 +80,24 @@ fn pods_state_when_they_leave_a_lost_node_and_share_the_additions_in_memory() {
 }
 
 #[test]
+fn label_keys_join_the_selectors_and_the_same_manifest_still_applies() {
+    let text = "{apiVersion: v1, kind: Pod, metadata: {name: p, labels: {a: '1'}}, spec: {containers: [{name: a, image: a}],
+        topologySpreadConstraints: [{maxSkew: 1, topologyKey: zone, whenUnsatisfiable: DoNotSchedule, labelSelector: {}, matchLabelKeys: [a, b]}]}}";
+    let live = admitted(&Sim::new(), text).unwrap();
+    assert_eq!(
+        live["spec"]["topologySpreadConstraints"][0]["labelSelector"],
+        json!({ "matchExpressions": [{ "key": "a", "operator": "In", "values": ["1"] }] })
+    );
+    let [live, mut again] =
+        [live, manifest(text).to_value()].map(|pod| serde_json::from_value::<Pod>(pod).unwrap());
+    skep_admission::keep_additions(&live, &mut again);
+    assert_eq!(
+        again.spec.topology_spread_constraints,
+        live.spec.topology_spread_constraints
+    );
+}
+
+#[test]
 fn switching_evictions_off_protects_older_pods() {
     let mut sim = Sim::new();
     sim.create(replica_set("web", 2));
