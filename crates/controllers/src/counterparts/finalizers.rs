@@ -1,9 +1,15 @@
 //! Removes the finalizers of a program that is gone from the objects that are being deleted.
 
+use skep_admission::load_balancer::cloud::is_on_cloud;
 use skep_api::{Counterpart, Object, ObjectKey};
 use skep_state::{Handover, State, StateEvent};
 
-use crate::{Context, Controller, Reconciled, garbage::without_finalizer};
+use crate::{
+    Context, Controller, Reconciled, garbage::without_finalizer, load_balancer::is_published_by_another,
+};
+
+/// k3s and the managers of clouds put it on Services, which keep it in their exported manifests and backups.
+const BALANCER_CLEANUP: &str = "service.kubernetes.io/load-balancer-cleanup";
 
 /// Reconciles by uid, as the objects are of any kind.
 #[derive(Clone, Copy, Debug)]
@@ -47,5 +53,15 @@ fn left<'a>(state: &State, object: &'a Object) -> Option<&'a str> {
     meta.finalizers.iter().map(String::as_str).find(|name| {
         let mut programs = Counterpart::ALL.into_iter();
         programs.any(|one| one.finalizers().contains(name) && !state.is_handed_over(one))
+            || *name == BALANCER_CLEANUP && !may_be_foreign(state, object)
     })
+}
+
+/// True if a program may have made a balancer for the Service, and so has to clean up.
+fn may_be_foreign(state: &State, object: &Object) -> bool {
+    let Object::Service(service) = object else {
+        return true;
+    };
+    let has_foreign_class = service.spec.load_balancer_class.is_some() && !service.has_own_balancer();
+    has_foreign_class || is_on_cloud(state) || is_published_by_another(state, service)
 }

@@ -6,6 +6,8 @@ use skep_state::{Change, Precondition, State};
 
 use crate::EventNote;
 
+const METALLB: &str = "MetalLB";
+
 /// The field manager of `status.loadBalancer.ingress`. Only writes through the API record one, so it is never skep's controller.
 /// The addresses themselves tell nothing: a controller behind a LoadBalancer publishes those of the nodes, too.
 pub(crate) fn publisher(meta: &ObjectMeta) -> Option<&str> {
@@ -36,9 +38,14 @@ pub(super) fn of_service<'a>(state: &State, service: &'a Service) -> Option<&'a 
             None
         }
         // MetalLB does not write the status of a Service that keeps the address that skep gave it.
-        (true, None) => publisher(&service.metadata).or(Some("MetalLB")),
+        (true, None) => publisher(&service.metadata).or(Some(METALLB)),
         (false, _) => publisher(&service.metadata),
     }
+}
+
+/// True for the publishers that stand for MetalLB. Its field manager is the name of its program, `controller`.
+pub(super) fn is_metallb(publisher: &str) -> bool {
+    publisher == "controller" || publisher.to_ascii_lowercase().contains("metallb")
 }
 
 /// The event for an object that skep would publish addresses for.

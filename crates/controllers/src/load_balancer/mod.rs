@@ -12,4 +12,4 @@ pub(crate) use free_addresses::FreeAddresses;
 pub(crate) use metallb::MetallbPoolController;
 pub(crate) use pool::AddressPoolController;
 pub(crate) use service::LoadBalancerController;
-pub(crate) use service::{is_left_by_metallb, other_controller};
+pub(crate) use service::{is_left_by_metallb, is_published_by_another, other_controller};

@@ -166,8 +166,13 @@ pub(crate) fn is_left_by_metallb(state: &State, service: &Service) -> bool {
     has_allocated(service)
         && service.may_have_own_balancer()
         && !runs(state)
-        && foreign::of_service(state, service).is_some()
+        && foreign::of_service(state, service).is_some_and(foreign::is_metallb)
         && !is_on_cloud(state)
+}
+
+/// True if another controller has written the Service's address.
+pub(crate) fn is_published_by_another(state: &State, service: &Service) -> bool {
+    foreign::of_service(state, service).is_some()
 }
 
 /// The new events: why the Service has no address or not the requested one, and annotations without effect.

@@ -46,7 +46,7 @@ fn scale(sim: &mut Sim, program: Counterpart, replicas: i32) {
     sim.advance(60);
 }
 
-fn mark(sim: &mut Sim, key: &str, value: Option<&str>) {
+pub(crate) fn mark(sim: &mut Sim, key: &str, value: Option<&str>) {
     sim.edit::<Namespace>("kube-system", |system| {
         system.metadata.annotations.remove(key);
         system
@@ -191,6 +191,30 @@ fn the_finalizers_of_a_program_go_only_after_it() {
     sim.delete::<Deployment>(program.name(), Propagation::Background);
     sim.settle();
     assert!(sim.find::<Service>("held").is_none());
+}
+
+#[test]
+fn the_finalizer_of_a_balancer_goes_unless_a_program_may_have_made_one() {
+    for (cloud, class, is_held) in [
+        (None, None, false),
+        (None, Some("example.com/other"), true),
+        (Some("true"), None, true),
+    ] {
+        let mut sim = site();
+        mark(&mut sim, skep_api::marks::CLOUD, cloud);
+        let mut exported = balanced("exported", 80).build();
+        exported.metadata.finalizers = vec!["service.kubernetes.io/load-balancer-cleanup".to_owned()];
+        exported.spec.load_balancer_class = class.map(str::to_owned);
+        sim.create(exported);
+        sim.settle();
+        sim.delete::<Service>("exported", Propagation::Background);
+        sim.settle();
+        assert_eq!(
+            sim.find::<Service>("exported").is_some(),
+            is_held,
+            "{cloud:?} {class:?}"
+        );
+    }
 }
 
 #[test]

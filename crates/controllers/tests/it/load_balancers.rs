@@ -292,6 +292,12 @@ fn a_service_that_is_created_again_is_warned_of_the_proxy_and_can_take_its_port_
     sim.settle();
     let warning = at_write(&sim, &edge).concat();
     expect!["the Service gets no address, as port 80 of the nodes belongs to the proxy for Ingresses: choose another port, add an AddressPool, or take it from skep's Ingresses with the annotation skep.io/take-ingress-ports=true"].assert_eq(&warning);
+    let mut cloud = crate::counterparts::site();
+    crate::counterparts::mark(&mut cloud, skep_api::marks::CLOUD, Some("true"));
+    cloud.status::<Node>("a", |node| {
+        node.status.ingress = sim.get::<Node>("a").status.ingress
+    });
+    assert_eq!(at_write(&cloud, &edge), [""; 0]);
     sim.create(edge.clone());
     sim.settle();
     let in_status = skep_controllers::status_warnings(&sim.state);
