@@ -78,12 +78,22 @@ fn webhooks(findings: &mut Findings, state: &State, configuration: &Object) {
                 Err(why) => Some((webhook, why)),
             }
         });
+    let unanswered = Vec::from_iter(unanswered);
     let is_skipped = |policy| policy == WebhookFailurePolicy::Ignore;
-    let Some((webhook, why)) = unanswered.min_by_key(|(webhook, _)| is_skipped(webhook.failure_policy))
+    let Some((webhook, why)) = unanswered
+        .iter()
+        .min_by_key(|(webhook, _)| is_skipped(webhook.failure_policy))
     else {
         return;
     };
     let (kind, name) = (configuration.kind(), &configuration.meta().name);
+    // The failed calls are effects of the same fault.
+    let calls = format!(" of {}/{name}", kind.singular());
+    findings.0.retain(|finding| {
+        let webhook = finding.part.strip_suffix(&calls);
+        finding.code != Code::WebhookFailing.name()
+            || unanswered.iter().all(|(one, _)| Some(&*one.name) != webhook)
+    });
     let effect = if is_skipped(webhook.failure_policy) {
         "is skipped"
     } else {

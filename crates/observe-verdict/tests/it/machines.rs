@@ -187,6 +187,21 @@ fn a_full_disk_is_named_although_the_state_says_that_all_is_well() {
 }
 
 #[test]
+fn a_webhook_without_its_service_is_one_finding_also_after_a_failed_call() {
+    let service = serde_json::json!({ "namespace": "policy", "name": "gone", "port": 443 });
+    let webhooks = serde_json::json!({ "webhooks": [{ "name": "a", "clientConfig": { "service": service }, "rules": [{}] }] });
+    let configuration = crate::object::<skep_api::ValidatingWebhookConfiguration>("one", webhooks);
+    let found = with(vec![configuration], |observed| {
+        let names = [
+            "a of validatingwebhookconfiguration/one",
+            "b of validatingwebhookconfiguration/one",
+        ];
+        observed.servers[0].sighting = Some(seen(0, &names.map(|name| (Part::Webhook, name, "refused"))));
+    });
+    expect![[r#""#]].assert_eq(&lines(&found));
+}
+
+#[test]
 fn a_receiver_is_a_subject_of_its_own_if_a_server_reports_it() {
     let found = with(Vec::new(), |observed| {
         let fault = [(Part::Receiver, "phone", "refused")];
