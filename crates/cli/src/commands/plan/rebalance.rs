@@ -31,6 +31,12 @@ fn text(plan: &PlanRebalanceResponse) -> String {
         plan.held.iter().for_each(|one| table.push(held(one)));
         text += &format!("\nStay where they are:\n{}", table.render());
     }
+    if plan.omitted > 0 {
+        text += &format!(
+            "\nAnd {} more, which did not fit into the answer.\n",
+            plan.omitted
+        );
+    }
     text
 }
 
@@ -109,6 +115,7 @@ mod tests {
                 why: "n1 lacks the label disk=ssd".to_owned(),
                 held_by: "nobody makes it again".to_owned(),
             }],
+            omitted: 2,
             ..PlanRebalanceResponse::default()
         };
         expect![[r#"
@@ -123,6 +130,8 @@ mod tests {
             Stay where they are:
             POD         NODE   HELD BACK BY            WHY
             pod/alone   n1     nobody makes it again   n1 lacks the label disk=ssd
+
+            And 2 more, which did not fit into the answer.
         "#]]
         .assert_eq(&text(&plan));
     }
