@@ -35,6 +35,8 @@ pub enum ParseFieldSelectorError {
     },
 }
 
+const ESCAPED: [char; 3] = [',', '=', '\\'];
+
 const COMMON: [&str; 2] = ["metadata.name", "metadata.namespace"];
 
 impl FieldSelector {
@@ -43,11 +45,21 @@ impl FieldSelector {
     /// # Errors
     /// If a part is malformed, or names a field that the kind cannot be selected by.
     pub fn parse(kind: Kind, text: &str) -> Result<Self, ParseFieldSelectorError> {
-        let parts = text.split(',').map(str::trim).filter(|part| !part.is_empty());
+        let parts = Self::parts(text).map(str::trim).filter(|part| !part.is_empty());
         let terms = parts
             .map(|part| parse_term(kind, part))
             .collect::<Result<_, _>>()?;
         Ok(Self { terms })
+    }
+
+    /// Splits a selector at its commas. In a value, a backslash escapes a comma, an equals sign or a backslash.
+    pub fn parts(text: &str) -> impl Iterator<Item = &str> {
+        let mut is_escaped = false;
+        text.split(move |c| {
+            let ends = c == ',' && !is_escaped;
+            is_escaped = c == '\\' && !is_escaped;
+            ends
+        })
     }
 
     /// The fields that objects of `kind` can be selected by.
@@ -81,19 +93,21 @@ impl fmt::Display for FieldSelector {
         for (index, term) in self.terms.iter().enumerate() {
             let comma = if index == 0 { "" } else { "," };
             let operator = if term.equal { "=" } else { "!=" };
-            write!(f, "{comma}{}{operator}{}", term.path, term.value)?;
+            write!(f, "{comma}{}{operator}", term.path)?;
+            for c in term.value.chars() {
+                write!(f, "{}{c}", if ESCAPED.contains(&c) { "\\" } else { "" })?;
+            }
         }
         Ok(())
     }
 }
 
 fn parse_term(kind: Kind, part: &str) -> Result<Term, ParseFieldSelectorError> {
-    let (path, value, equal) = if let Some((path, value)) = part.split_once("!=") {
-        (path, value, false)
-    } else if let Some((path, value)) = part.split_once("==").or_else(|| part.split_once('=')) {
-        (path, value, true)
-    } else {
-        return Err(ParseFieldSelectorError::Malformed(part.to_owned()));
+    let malformed = || ParseFieldSelectorError::Malformed(part.to_owned());
+    let (path, value) = part.split_once('=').ok_or_else(malformed)?;
+    let (path, value, equal) = match path.strip_suffix('!') {
+        Some(path) => (path, value, false),
+        None => (path, value.strip_prefix('=').unwrap_or(value), true),
     };
     let path = path.trim();
     let path = FieldSelector::supported(kind)
@@ -109,8 +123,22 @@ fn parse_term(kind: Kind, part: &str) -> Result<Term, ParseFieldSelectorError> {
     Ok(Term {
         path,
         equal,
-        value: value.trim().to_owned(),
+        value: unescaped(value.trim()),
     })
+}
+
+/// A backslash before any other character stands for itself.
+fn unescaped(value: &str) -> String {
+    let mut chars = value.chars().peekable();
+    let mut text = String::new();
+    while let Some(c) = chars.next() {
+        text.push(
+            chars
+                .next_if(|next| c == '\\' && ESCAPED.contains(next))
+                .unwrap_or(c),
+        );
+    }
+    text
 }
 
 fn field<'a>(object: &'a Object, path: &str) -> Cow<'a, str> {
@@ -162,6 +190,14 @@ mod tests {
         let error = FieldSelector::parse(Kind::Node, "web").unwrap_err();
         expect!["`web` is not a field selector: write path=value, path==value or path!=value"]
             .assert_eq(&error.to_string());
+    }
+
+    #[test]
+    fn a_value_may_have_escaped_commas_and_operators() {
+        let text = r"metadata.name=cn\=ann\,o!\=\\,metadata.namespace!=a";
+        let selector = FieldSelector::parse(Kind::RoleBinding, text).unwrap();
+        assert_eq!(selector.exact("metadata.name"), Some(r"cn=ann,o!=\"));
+        assert_eq!(selector.to_string(), text);
     }
 
     #[test]

@@ -1,8 +1,8 @@
 //! Parser for label selectors: `a=b,c!=d,e in (x,y),f notin (z),g,!h`.
 
-use std::{fmt, str::FromStr};
+use std::{cmp::Ordering, fmt, str::FromStr};
 
-use crate::{LabelSelector, LabelSelectorOperator as Operator, LabelSelectorRequirement, names};
+use crate::{LabelSelector, LabelSelectorOperator as Operator, LabelSelectorRequirement, StringMap, names};
 
 /// Why a text is not a valid label selector.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -21,19 +21,62 @@ pub struct ParseSelectorError {
 /// # Errors
 /// Names the first part that is wrong.
 pub fn parse(text: &str) -> Result<LabelSelector, ParseSelectorError> {
-    let mut selector = LabelSelector::default();
-    if text.trim().is_empty() {
-        return Ok(selector);
-    }
-    for term in split_terms(text) {
-        let requirement = parse_term(term).map_err(|problem| ParseSelectorError {
+    let query = LabelQuery::parse(text)?;
+    match query.comparisons.first() {
+        None => Ok(query.selector),
+        Some((key, ..)) => Err(ParseSelectorError {
             selector: text.to_owned(),
-            term: term.trim().to_owned(),
-            problem,
-        })?;
-        add(&mut selector, requirement);
+            term: key.clone(),
+            problem: "only a list or a watch can compare numbers; write key in (1,2)".to_owned(),
+        }),
     }
-    Ok(selector)
+}
+
+/// The selector of a list or a watch, which may also compare whole numbers: `rack>2`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct LabelQuery {
+    selector: LabelSelector,
+    /// A label's key, and how its value has to compare with the number.
+    comparisons: Vec<(String, Ordering, i64)>,
+}
+
+impl LabelQuery {
+    /// An empty text selects everything.
+    ///
+    /// # Errors
+    /// Names the first part that is wrong.
+    pub fn parse(text: &str) -> Result<Self, ParseSelectorError> {
+        let mut query = Self::default();
+        for term in split_terms(text).filter(|_| !text.trim().is_empty()) {
+            let comparison = [('>', Ordering::Greater), ('<', Ordering::Less)]
+                .into_iter()
+                .find_map(|(sign, order)| Some((term.split_once(sign)?, order)));
+            let added = match comparison {
+                Some(((key, value), order)) => requirement(key, Operator::In, vec![value]).and_then(|one| {
+                    let number = one.values[0].parse();
+                    let number = number.map_err(|_| "`>` and `<` compare with a whole number")?;
+                    query.comparisons.push((one.key, order, number));
+                    Ok(())
+                }),
+                None => parse_term(term).map(|one| add(&mut query.selector, one)),
+            };
+            added.map_err(|problem| ParseSelectorError {
+                selector: text.to_owned(),
+                term: term.trim().to_owned(),
+                problem,
+            })?;
+        }
+        Ok(query)
+    }
+
+    /// True where the labels satisfy every part. A value that is no number satisfies no comparison.
+    pub fn matches(&self, labels: &StringMap) -> bool {
+        self.selector.matches(labels)
+            && self.comparisons.iter().all(|(key, order, number)| {
+                let value = labels.get(key).and_then(|value| value.parse::<i64>().ok());
+                value.is_some_and(|value| value.cmp(number) == *order)
+            })
+    }
 }
 
 /// Splits at commas outside parentheses.
@@ -156,7 +199,6 @@ mod tests {
     use expect_test::{Expect, expect};
 
     use super::*;
-    use crate::StringMap;
 
     fn labels(pairs: &[(&str, &str)]) -> StringMap {
         pairs
@@ -216,7 +258,13 @@ mod tests {
         check_error(
             "a > 1",
             &expect![
-                "`a > 1` in label selector `a > 1`: write key=value, key!=value, key in (a,b), key notin (a,b), key or !key"
+                "`a` in label selector `a > 1`: only a list or a watch can compare numbers; write key in (1,2)"
+            ],
+        );
+        check_error(
+            "a b",
+            &expect![
+                "`a b` in label selector `a b`: write key=value, key!=value, key in (a,b), key notin (a,b), key or !key"
             ],
         );
     }

@@ -243,6 +243,7 @@ fn introduced(words: &str, message: String) -> String {
     let value = message.strip_prefix('`').and_then(|rest| rest.split_once("` "));
     match value {
         _ if words.is_empty() => message,
+        _ if message == "is missing" => words.to_owned(),
         Some((value, rest)) => format!("{words}: {value:?}: {rest}"),
         None => format!("{words}: {message}"),
     }

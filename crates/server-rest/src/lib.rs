@@ -18,6 +18,7 @@ mod mime;
 pub mod openapi;
 mod path;
 mod present;
+mod pretty;
 pub mod protobuf;
 mod proxy;
 mod query;
@@ -36,6 +37,7 @@ pub use complete::{document, remove_additions};
 pub use error::{ApiError, Cause, Details};
 pub use present::FrameCache;
 pub use router::{ErrorEncoding, Operation, serve};
+pub use versions::{Alias, converted_aliases};
 
 /// An HTTP response, with the body type that gRPC responses on the same port have.
 pub type Response = http::Response<tonic::body::Body>;

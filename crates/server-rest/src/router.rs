@@ -3,7 +3,11 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use http::{HeaderMap, HeaderValue, Method, Request, StatusCode, header::CONTENT_TYPE, request::Parts};
+use http::{
+    HeaderMap, HeaderValue, Method, Request, StatusCode,
+    header::{ACCEPT_ENCODING, CONTENT_TYPE},
+    request::Parts,
+};
 use http_body_util::Full;
 use serde_json::json;
 use skep_access::{Attributes, token::ISSUER};
@@ -14,7 +18,7 @@ use crate::{
     call::Call,
     discovery, extension, health, media, openapi,
     path::{self, ResourcePath},
-    protobuf, proxy,
+    pretty, protobuf, proxy,
     query::Query,
     resource::{Action, Source},
     response, verbs,
@@ -68,19 +72,29 @@ impl ErrorEncoding {
 }
 
 async fn route(backend: Arc<dyn Backend>, request: Request<Body>) -> (Operation, Response) {
-    let (head, body) = request.into_parts();
+    let (mut head, body) = request.into_parts();
     let unnamed = |verb| Operation { verb, resource: "" };
     if let Some(service) = extension::serving(&backend.view(), head.uri.path()) {
         let answer = extension::forward(&*backend, &service, head, body).await;
         return (unnamed("other"), answer.unwrap_or_else(ApiError::into_response));
     }
-    let Some(path) = ResourcePath::parse(head.uri.path()) else {
+    let path = ResourcePath::parse(head.uri.path());
+    let is_own = path.as_ref().is_none_or(|path| path.subresource != "proxy");
+    let is_pretty = is_own && pretty::is_requested(&head.uri);
+    if is_pretty {
+        head.headers.remove(ACCEPT_ENCODING);
+    }
+    let shown = |answer| if is_pretty { pretty::indent(answer) } else { answer };
+    let Some(path) = path else {
         let answer = non_resource(&*backend, head).await;
-        return (unnamed("get"), answer.unwrap_or_else(ApiError::into_response));
+        return (
+            unnamed("get"),
+            shown(answer.unwrap_or_else(ApiError::into_response)),
+        );
     };
     let call = match Call::resolve(backend, path, head).await {
         Ok(call) => call,
-        Err(error) => return (unnamed("other"), error.into_response()),
+        Err(error) => return (unnamed("other"), shown(error.into_response())),
     };
     let operation = Operation {
         verb: call.verb,
@@ -88,6 +102,12 @@ async fn route(backend: Arc<dyn Backend>, request: Request<Body>) -> (Operation,
     };
     let warning = call.resource.warning(&call.backend.view());
     let response = dispatch(call, body).await.unwrap_or_else(ApiError::into_response);
+    // A watch keeps one event on each line.
+    let response = if operation.verb == "watch" {
+        response
+    } else {
+        shown(response)
+    };
     (operation, response::warn(response, warning.as_slice()))
 }
 

@@ -3,11 +3,10 @@
 use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt};
-use http::StatusCode;
-use skep_api::{FieldSelector, Kind, Object};
-use skep_proto::request::{Delete, DeleteOptions, Deleted, Subresource};
+use skep_api::{FieldSelector, Object};
+use skep_proto::request::Subresource;
 
-use crate::{ApiError, Backend, ChangeType, Paging, Result, WatchItem, WatchStream, call::Call};
+use crate::{ApiError, Backend, ChangeType, Result, WatchItem, WatchStream, call::Call};
 
 /// Converts a stored object to the version that the answer shows.
 pub(super) async fn object(call: &Call, object: &mut Arc<Object>) -> Result<()> {
@@ -52,30 +51,6 @@ pub(super) fn watch(call: &Call, batches: WatchStream) -> Result<WatchStream> {
         Ok(batches.try_next().await?.map(|items| (items, batches)))
     });
     Ok(ending.boxed())
-}
-
-/// Deletes the objects that the selectors match after conversion.
-pub(super) async fn delete_selected(
-    call: &Call,
-    kind: Kind,
-    options: &DeleteOptions,
-) -> Result<Vec<Deleted>> {
-    let state = call.backend.read().await?;
-    let mut selected = call
-        .backend
-        .list(&state, call.selection(), Paging::default())?
-        .objects;
-    objects(call, &mut selected).await?;
-    let mut deleted = Vec::new();
-    for object in selected {
-        let key = object.key();
-        let options = options.clone();
-        match call.backend.delete(Delete { kind, key, options }).await {
-            Err(error) if error.code == StatusCode::NOT_FOUND => {}
-            other => deleted.push(other?),
-        }
-    }
-    Ok(deleted)
 }
 
 fn selector(call: &Call) -> Result<Option<FieldSelector>> {

@@ -6,11 +6,11 @@ use http::StatusCode;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use skep_api::Kind;
-use skep_proto::request::{Delete, DeleteCollection, DeleteOptions, Evict, Propagation};
+use skep_proto::request::{Delete, DeleteCollection, DeleteOptions, Deleted, Evict, Propagation};
 
-use super::{converted, input, success};
+use super::{converted, input, read, success};
 use crate::{
-    Page, Response, Result, body,
+    Page, Paging, Response, Result, body,
     call::Call,
     present::Presenter,
     query::{choose, refuse},
@@ -93,15 +93,7 @@ pub(crate) async fn delete(call: &Call, kind: Kind) -> Result<Response> {
 
 pub(crate) async fn delete_collection(call: &Call, kind: Kind) -> Result<Response> {
     let presenter = Presenter::negotiate(call)?;
-    if let Some(name) = ["limit", "continue"]
-        .into_iter()
-        .find(|name| !matches!(call.query.text(name), "" | "0"))
-    {
-        return Err(refuse(
-            name,
-            "is not supported in a deletion: narrow it with labelSelector or fieldSelector",
-        ));
-    }
+    let paging = read::paging(&call.query, None)?;
     let request = DeleteCollection {
         kind,
         namespace: call.key.namespace.clone(),
@@ -109,10 +101,13 @@ pub(crate) async fn delete_collection(call: &Call, kind: Kind) -> Result<Respons
         field_selector: call.fields.clone(),
         options: options(call, &optional_body(call)?)?,
     };
-    let deleted = if call.selects_after_conversion() {
-        converted::delete_selected(call, kind, &request.options).await?
+    let is_paged = paging.limit > 0 || !paging.token.is_empty();
+    // The backend refuses a deletion in all namespaces.
+    let is_confined = !kind.namespaced() || !request.namespace.is_empty();
+    let (deleted, next) = if is_confined && (is_paged || call.selects_after_conversion()) {
+        delete_listed(call, kind, paging, &request.options).await?
     } else {
-        call.backend.delete_collection(request).await?
+        (call.backend.delete_collection(request).await?, String::new())
     };
     let (mut objects, warnings): (Vec<_>, Vec<_>) =
         deleted.into_iter().map(|one| (one.object, one.warnings)).unzip();
@@ -121,12 +116,35 @@ pub(crate) async fn delete_collection(call: &Call, kind: Kind) -> Result<Respons
     let page = Page {
         objects,
         revision: state.revision(),
+        next,
         ..Page::default()
     };
     Ok(response::warn(
         presenter.list(state, page).await?,
         &warnings.concat(),
     ))
+}
+
+/// Deletes the objects of one page of the list, and returns the token of the next.
+async fn delete_listed(
+    call: &Call,
+    kind: Kind,
+    paging: Paging<'_>,
+    options: &DeleteOptions,
+) -> Result<(Vec<Deleted>, String)> {
+    let state = call.backend.read().await?;
+    let mut page = call.backend.list(&state, call.selection(), paging)?;
+    converted::objects(call, &mut page.objects).await?;
+    let mut deleted = Vec::new();
+    for object in page.objects {
+        let key = object.key();
+        let options = options.clone();
+        match call.backend.delete(Delete { kind, key, options }).await {
+            Err(error) if error.code == StatusCode::NOT_FOUND => {}
+            other => deleted.push(other?),
+        }
+    }
+    Ok((deleted, page.next))
 }
 
 pub(crate) async fn evict(call: &Call) -> Result<Response> {

@@ -96,7 +96,7 @@ pub(super) async fn state_from(call: &Call, revision: Option<u64>) -> Result<Arc
     Ok(state)
 }
 
-fn paging(query: &Query, revision: Option<u64>) -> Result<Paging<'_>> {
+pub(super) fn paging(query: &Query, revision: Option<u64>) -> Result<Paging<'_>> {
     // A negative limit is none.
     let limit = query.parsed::<i64>("limit", "a whole number")?;
     let limit = limit.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(0);

@@ -1,7 +1,7 @@
 //! `events.k8s.io/v1`: the core group's events under other field names.
 
 use serde_json::Value;
-use skep_api::{Kind, MicroTime, Time};
+use skep_api::{FieldSelector, Kind, MicroTime, Time};
 use skep_proto::request::Conversion;
 
 use super::Alias;
@@ -70,5 +70,8 @@ pub(crate) fn field_selector(selector: &str) -> String {
             .find_map(|(core, own)| Some(format!("{core}{}", term.trim_start().strip_prefix(own)?)));
         renamed.unwrap_or_else(|| term.to_owned())
     };
-    selector.split(',').map(translate).collect::<Vec<_>>().join(",")
+    FieldSelector::parts(selector)
+        .map(translate)
+        .collect::<Vec<_>>()
+        .join(",")
 }

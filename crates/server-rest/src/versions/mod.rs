@@ -8,9 +8,12 @@ use skep_proto::request::Conversion;
 
 /// Another API version of a built-in kind.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Alias {
+pub struct Alias {
+    /// The kind that is stored.
     pub kind: Kind,
+    /// It may differ from the kind's own.
     pub group: &'static str,
+    /// Without the group.
     pub version: &'static str,
     /// `None` for a beta version that Kubernetes has removed, whose documents differ in `apiVersion` only.
     pub conversion: Option<Conversion>,
@@ -52,7 +55,12 @@ pub(crate) fn aliases() -> impl Iterator<Item = Alias> {
         version,
         conversion: None,
     });
-    [AUTOSCALER_V1, event::V1].into_iter().chain(betas)
+    converted_aliases().into_iter().chain(betas)
+}
+
+/// The aliases that Kubernetes serves too. Their documents have other fields.
+pub fn converted_aliases() -> [Alias; 2] {
+    [AUTOSCALER_V1, event::V1]
 }
 
 impl Alias {

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use skep_access::Caller;
-use skep_api::{FieldSelector, Kind, LabelSelector, Object, ObjectKey, labels};
+use skep_api::{FieldSelector, Kind, Object, ObjectKey, labels::LabelQuery};
 use skep_server_rest::Selection;
 use skep_state::{Compacted, State};
 
@@ -16,7 +16,7 @@ pub(crate) struct Filter {
     pub kind: Kind,
     /// `None` for all.
     pub namespace: Option<String>,
-    labels: LabelSelector,
+    labels: LabelQuery,
     fields: FieldSelector,
     reader: Option<Caller>,
 }
@@ -47,7 +47,7 @@ impl Filter {
             labels,
             fields,
         } = selection;
-        let labels = labels::parse(labels).map_err(|error| Failure::BadRequest(error.to_string()))?;
+        let labels = LabelQuery::parse(labels).map_err(|error| Failure::BadRequest(error.to_string()))?;
         let fields =
             FieldSelector::parse(kind, fields).map_err(|error| Failure::BadRequest(error.to_string()))?;
         let namespace = Some(namespace)
