@@ -39,6 +39,7 @@ mod read;
 mod replica;
 mod rest;
 mod run;
+mod scale;
 mod seal;
 mod shared_settings;
 mod shares;

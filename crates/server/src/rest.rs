@@ -152,7 +152,7 @@ impl Backend for ServerBackend {
     }
 
     fn scale(&self, object: &Object) -> Result<Value> {
-        Ok(write::scale_of(&self.rest.replica.view(), object)?)
+        Ok(crate::scale::scale_of(&self.rest.replica.view(), object)?)
     }
 
     fn usage(&self, kind: Kind, query: &UsageQuery) -> Result<Value> {

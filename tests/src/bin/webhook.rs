@@ -8,7 +8,7 @@ use std::{
     error::Error,
     io::{BufRead, BufReader, Read, Write},
     net::{TcpListener, TcpStream},
-    sync::Arc,
+    sync::{Arc, Mutex},
     thread,
 };
 
@@ -72,6 +72,7 @@ fn serve(config: Arc<ServerConfig>, socket: TcpStream) -> Outcome {
             }
             json!({ "apiVersion": review["apiVersion"], "kind": review["kind"], "response": response })
         }
+        None if path.contains("/namespaces/attic/") => attic(path, head[0].starts_with("DELETE")),
         None => page(path, &head, stream.get_ref().conn.peer_certificates().is_some()),
     };
     if path != "/hang" {
@@ -89,12 +90,29 @@ fn page(path: &str, head: &[String], is_certified: bool) -> Value {
     match path.split('/').collect::<Vec<_>>()[..] {
         ["", "apis", group, version] => json!({
             "kind": "APIResourceList", "apiVersion": "v1", "groupVersion": format!("{group}/{version}"),
-            "resources": [{ "name": "toys", "singularName": "toy", "kind": "Toy", "namespaced": true, "verbs": ["get"] }],
+            "resources": [
+                { "name": "toys", "singularName": "toy", "kind": "Toy", "namespaced": true, "verbs": ["get", "list", "delete"] },
+                { "name": "games", "singularName": "game", "kind": "Game", "namespaced": true, "verbs": ["list", "delete", "deletecollection"] },
+            ],
         }),
         ["", "openapi", "v3"] => json!({ "paths": { "apis/toys.example.com/v1": {} } }),
         ["", "apis", "external.metrics.k8s.io", ..] => json!({ "items": [{ "value": "2" }] }),
         _ => json!({ "request": head, "certified": is_certified }),
     }
+}
+
+/// The namespace `attic` has one toy and one game, until they are deleted. The game outlasts its first deletion.
+fn attic(path: &str, is_deletion: bool) -> Value {
+    static STORED: Mutex<[(&str, u8); 2]> = Mutex::new([("/toys/old", 1), ("/games", 2)]);
+    let mut items = Vec::new();
+    for (end, deletions_left) in &mut *STORED.lock().unwrap() {
+        if is_deletion && path.ends_with(*end) {
+            *deletions_left = deletions_left.saturating_sub(1);
+        } else if *deletions_left > 0 && path.ends_with(end.trim_end_matches("/old")) {
+            items.push(json!({ "metadata": { "name": "old" } }));
+        }
+    }
+    json!({ "items": items })
 }
 
 /// Version `v1` has `spec.size` and `status.size`, which `v2` calls `count`.
@@ -133,6 +151,15 @@ fn respond(path: &str, request: &Value) -> Value {
         ),
         "/stamp" => add("/data/stamp", "stamped".into()),
         "/copy" => add("/data/copy", object["data"]["stamp"].clone()),
+        "/target" => add(
+            "/spec/targetCPUUtilizationPercentage",
+            json!(
+                object["spec"]["targetCPUUtilizationPercentage"]
+                    .as_u64()
+                    .map(|percent| percent / 2)
+            ),
+        ),
+        "/audit" => json!({ "allowed": true, "auditAnnotations": { "verdict": "harmless", "no key": "a" } }),
         "/size" => add("/spec/size", 3.into()),
         "/move" => add("/metadata/namespace", "kube-system".into()),
         "/convert" => {

@@ -175,7 +175,7 @@ impl<'a> Chain<'a> {
         if hook.webhook.match_conditions.is_empty() {
             return Ok(true);
         }
-        let subject = Subject::new(self.state, &self.request, &hook.version, [object, &self.old]);
+        let subject = Subject::new(self.state, &self.request, &hook.view, [object, &self.old]);
         let conditions = Compiled::conditions(&hook.webhook.match_conditions);
         expressions::all_hold(&mut subject.scope(), &conditions)
     }

@@ -6,7 +6,10 @@ use skep_api::{Kind, MatchCondition, ObjectKey, Variable};
 use skep_cel::{Access, Authorizer, CompileError, Program, Scope, check::MUTATION_VARIABLES};
 use skep_state::State;
 
-use super::request::{Request, admission_request};
+use super::{
+    request::{Request, admission_request},
+    view::View,
+};
 
 /// A request as the values of variables.
 pub(super) struct Subject<'a> {
@@ -17,18 +20,17 @@ pub(super) struct Subject<'a> {
 }
 
 impl<'a> Subject<'a> {
-    /// `version` is the one in which the objects are seen.
     pub(super) fn new(
         state: &'a State,
         request: &Request<'a>,
-        version: &str,
+        view: &View,
         [object, old]: [&Value; 2],
     ) -> Self {
         let user = request.user;
         let namespace = state.object(Kind::Namespace, &ObjectKey::cluster(&request.key.namespace));
         Self {
             namespace: namespace.map_or(Value::Null, |namespace| skep_server_rest::document(namespace)),
-            request: admission_request(version, request, object, old),
+            request: admission_request(view, request, object, old),
             authorizer: Box::new(move |access| decide(state, user, access)),
             own: Access {
                 group: request.kind.group().to_owned(),

@@ -8,33 +8,21 @@ use skep_api::{
 };
 use skep_state::State;
 
-use super::request::Request;
+use super::{request::Request, view::View};
 
 type Labels = StringMap;
 
 /// The version in which the rules want to see the request; `None` if not at all.
-pub(super) fn version(
+pub(super) fn view(
     state: &State,
     rules: &[RuleWithOperations],
     policy: WebhookMatchPolicy,
     request: &Request<'_>,
-) -> Option<String> {
-    let mut versions = vec![request.version];
-    if let (WebhookMatchPolicy::Equivalent, Some(definition)) =
-        (policy, state.catalog().definition(request.kind))
-    {
-        versions.extend(
-            definition
-                .versions()
-                .into_iter()
-                .map(|version| version.name.as_str()),
-        );
-    }
-    let is_named = |version: &&str| rules.iter().any(|rule| matches(rule, request, version));
-    versions.into_iter().find(is_named).map(str::to_owned)
+) -> Option<View> {
+    View::all(state, policy, request).find(|view| rules.iter().any(|rule| matches(rule, request, view)))
 }
 
-fn matches(rule: &RuleWithOperations, request: &Request<'_>, version: &str) -> bool {
+fn matches(rule: &RuleWithOperations, request: &Request<'_>, view: &View) -> bool {
     let fits = |pattern: &str, text: &str| pattern == "*" || pattern == text;
     let scope = if request.kind.namespaced() {
         RuleScope::Namespaced
@@ -46,11 +34,8 @@ fn matches(rule: &RuleWithOperations, request: &Request<'_>, version: &str) -> b
             .operations
             .iter()
             .any(|one| [OperationType::All, request.operation].contains(one))
-        && rule
-            .api_groups
-            .iter()
-            .any(|group| fits(group, request.kind.group()))
-        && rule.api_versions.iter().any(|one| fits(one, version))
+        && rule.api_groups.iter().any(|group| fits(group, view.group))
+        && rule.api_versions.iter().any(|one| fits(one, &view.version))
         && rule.resources.iter().any(|pattern| {
             let (resource, subresource) = pattern.split_once('/').unwrap_or((pattern, ""));
             fits(resource, request.kind.plural()) && fits(subresource, request.subresource)

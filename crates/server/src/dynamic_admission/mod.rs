@@ -9,6 +9,7 @@ pub(crate) mod own_writes;
 pub(crate) mod policies;
 mod request;
 mod text;
+mod view;
 pub(crate) mod webhooks;
 
 pub(crate) use self::{

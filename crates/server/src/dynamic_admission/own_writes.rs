@@ -6,7 +6,10 @@ use std::{cell::RefCell, collections::BTreeMap, sync::Arc};
 
 use serde_json::{Value, json};
 use skep_access::Caller;
-use skep_api::{Kind, Object, ObjectKey, OperationType, admit::Validation};
+use skep_api::{
+    Kind, Object, ObjectKey, OperationType, admit::Validation, merge::merge_patch,
+    well_known::IN_EVERY_NAMESPACE,
+};
 use skep_state::{Change, Outcome, Refusal, State, Verb};
 
 use super::{
@@ -15,7 +18,14 @@ use super::{
     review, review_binding,
     webhooks::{self, Hook},
 };
-use crate::{failure::Failure, streams::Streams};
+use crate::{
+    failure::Failure,
+    scale::{as_patch, scale_of},
+    streams::Streams,
+};
+
+/// Its updates of workloads are those of their `scale`.
+pub(crate) const POD_AUTOSCALER: &str = "horizontal-pod-autoscaler";
 
 const CONFIGURATIONS: [Kind; 4] = [
     Kind::MutatingAdmissionPolicyBinding,
@@ -27,8 +37,7 @@ const CONFIGURATIONS: [Kind; 4] = [
 /// Finds the changes that a webhook or a policy of one state selects.
 pub(crate) struct Scope<'a> {
     state: &'a State,
-    /// Rules do not depend on the user.
-    anybody: Caller,
+    caller: Caller,
     rules: RefCell<BTreeMap<Target, Rules>>,
 }
 
@@ -55,7 +64,7 @@ impl<'a> Scope<'a> {
             .any(|kind| state.count(kind) > 0)
             .then(|| Self {
                 state,
-                anybody: Caller::controller(""),
+                caller: Caller::controller(""),
                 rules: RefCell::default(),
             })
     }
@@ -64,10 +73,10 @@ impl<'a> Scope<'a> {
         if let Verb::All(changes) = &change.verb {
             return changes.iter().any(|change| self.selects(change));
         }
-        let Some(write) = Write::of(self.state, change) else {
+        let Some(write) = Write::of(self.state, &self.caller, change) else {
             return false;
         };
-        let request = write.request(&self.anybody);
+        let request = write.request(&self.caller);
         let mut rules = self.rules.borrow_mut();
         let (hooks, policies) = rules
             .entry((write.kind, write.subresource, write.operation as u8))
@@ -86,10 +95,15 @@ impl<'a> Scope<'a> {
         };
         let new = match write.subresource {
             "" => labels(write.stated),
-            "status" => labels(write.live),
+            "status" | "finalize" => labels(write.live),
             _ => json!({ "metadata": {} }),
         };
-        let versions = [&new, &labels(write.live)];
+        let old = if write.subresource == "scale" {
+            new.clone()
+        } else {
+            labels(write.live)
+        };
+        let versions = [&new, &old];
         hooks
             .iter()
             .any(|hook| hook.selects(self.state, &request, versions))
@@ -100,7 +114,7 @@ impl<'a> Scope<'a> {
 }
 
 impl<'a> Write<'a> {
-    fn of(state: &'a State, change: &'a Change) -> Option<Self> {
+    fn of(state: &'a State, caller: &Caller, change: &'a Change) -> Option<Self> {
         let (operation, subresource, kind, key, stated) = match &change.verb {
             Verb::Create(object) => (
                 OperationType::Create,
@@ -111,7 +125,7 @@ impl<'a> Write<'a> {
             ),
             Verb::Update(object) => (
                 OperationType::Update,
-                "",
+                updated_part(state, caller, object),
                 object.kind(),
                 object.key(),
                 Some(&**object),
@@ -131,7 +145,10 @@ impl<'a> Write<'a> {
         let live = state
             .object(kind, &key)
             .filter(|_| operation != OperationType::Create);
-        let is_request = kind != Kind::Event && (live.is_some() || operation == OperationType::Create);
+        // No webhook could refuse its creation, so none holds a namespace by refusing its deletion.
+        let is_root_ca = kind == Kind::ConfigMap && IN_EVERY_NAMESPACE.contains(&(kind, &key.name));
+        let is_request =
+            kind != Kind::Event && !is_root_ca && (live.is_some() || operation == OperationType::Create);
         // The cluster's own keys are for no client to see.
         let is_secret =
             |object: &Object| matches!(object, Object::Secret(secret) if skep_access::is_cluster_key(secret));
@@ -157,11 +174,27 @@ impl<'a> Write<'a> {
     fn result(&self) -> Option<Object> {
         let (mut whole, status) = match (self.stated?, self.live) {
             (stated, None) => return Some(stated.clone()),
-            (stated, Some(live)) if self.subresource.is_empty() => (stated.clone(), live),
+            (stated, Some(live)) if self.subresource != "status" => (stated.clone(), live),
             (stated, Some(live)) => (live.clone(), stated),
         };
         whole.copy_status(status);
         Some(whole)
+    }
+}
+
+/// The subresource through which Kubernetes' controller makes this update. A rule for the whole object does not match it.
+fn updated_part(state: &State, caller: &Caller, new: &Object) -> &'static str {
+    match (new, state.object(new.kind(), &new.key()).map(AsRef::as_ref)) {
+        (Object::Namespace(new), Some(Object::Namespace(live))) if new.spec != live.spec => "finalize",
+        _ if caller
+            .user
+            .name
+            .strip_suffix(POD_AUTOSCALER)
+            .is_some_and(|rest| rest.ends_with(':')) =>
+        {
+            "scale"
+        }
+        _ => "",
     }
 }
 
@@ -186,7 +219,7 @@ pub(crate) async fn admit(
             verb: Verb::All(admitted),
         });
     }
-    let Some(write) = Write::of(&state, change) else {
+    let Some(write) = Write::of(&state, caller, change) else {
         return Ok(change.clone());
     };
     let request = write.request(caller);
@@ -207,6 +240,23 @@ pub(crate) async fn admit(
         (_, None) => review(streams, &state, request, Value::Null, old)
             .await
             .map(|_| None)?,
+        (verb, Some(result)) if write.subresource == "scale" => {
+            let old = write.live.map(|live| scale_of(&state, live)).transpose()?;
+            let mutated = match Chain::of(streams, &state, request, || old.unwrap_or_default()) {
+                Some(mut chain) => chain.run(scale_of(&state, &result)?, &Ok).await?,
+                None => None,
+            };
+            let scaled = |scale: Value| {
+                let patch = as_patch(&state, write.kind, &scale["spec"]["replicas"])?;
+                with_mutation(
+                    &state,
+                    verb,
+                    &result,
+                    merge_patch(&document(&state, &result), &patch),
+                )
+            };
+            mutated.map(scaled).transpose()?
+        }
         (verb, Some(result)) => match Chain::of(streams, &state, request, old) {
             Some(mut chain) => {
                 let mutated = chain.run(document(&state, &result), &Ok).await?;
@@ -233,12 +283,14 @@ pub(crate) async fn propose(
     changes: Vec<Change>,
 ) -> Result<Vec<Outcome>, Failure> {
     let state = streams.replica.view();
-    let is_selected =
-        Scope::of(&state).is_some_and(|scope| changes.iter().any(|change| scope.selects(change)));
+    let caller = Caller::controller(controller);
+    let is_selected = Scope::of(&state).is_some_and(|mut scope| {
+        scope.caller = caller.clone();
+        changes.iter().any(|change| scope.selects(change))
+    });
     if !is_selected {
         return streams.replica.propose("", changes).await;
     }
-    let caller = Caller::controller(controller);
     let mut admitted = Vec::new();
     let mut refusals = Vec::new();
     for change in &changes {

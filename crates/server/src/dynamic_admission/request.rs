@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 use skep_access::{User, audit::Trail};
 use skep_api::{Kind, ObjectKey, OperationType};
 
+use super::view::View;
 use crate::stamp::uid;
 
 /// A request, as the rules of webhooks see it.
@@ -38,26 +39,19 @@ impl<'a> Request<'a> {
 }
 
 /// The request, with its objects in this version.
-pub(super) fn admission_request(version: &str, request: &Request<'_>, object: &Value, old: &Value) -> Value {
+pub(super) fn admission_request(view: &View, request: &Request<'_>, object: &Value, old: &Value) -> Value {
     let Request { kind, key, .. } = *request;
     let resource =
-        |version: &str| json!({ "group": kind.group(), "version": version, "resource": kind.plural() });
-    // The versions of a custom kind differ in name only.
-    let converted = |document: &Value| {
-        let mut document = document.clone();
-        if version != request.version && document["kind"] == kind.as_str() {
-            document["apiVersion"] = format!("{}/{}", kind.group(), version).into();
-        }
-        document
-    };
+        |group: &str, version: &str| json!({ "group": group, "version": version, "resource": kind.plural() });
+    let converted = |document: &Value| view.shown(request, document);
     let subject = if object.is_null() { old } else { object };
     json!({
         "uid": uid(),
         "kind": group_version_kind(&converted(subject)),
-        "resource": resource(version),
+        "resource": resource(view.group, &view.version),
         "subResource": request.subresource,
         "requestKind": group_version_kind(subject),
-        "requestResource": resource(request.version),
+        "requestResource": resource(kind.group(), request.version),
         "requestSubResource": request.subresource,
         "name": subject["metadata"]["name"].as_str().unwrap_or(&key.name),
         "namespace": key.namespace,

@@ -181,7 +181,7 @@ fn server_side<'a>(
     view.check_preconditions(&manifest)?;
     let (stated, scale) = match view.target.subresource {
         Some(Subresource::Scale) => (
-            scale::as_patch(view.state, view.target.kind, &manifest["spec"]["replicas"])?,
+            crate::scale::as_patch(view.state, view.target.kind, &manifest["spec"]["replicas"])?,
             Some(merge::merge_patch(&view.encode_live()?, &manifest)),
         ),
         _ if view.is_status() => {

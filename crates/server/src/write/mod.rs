@@ -57,7 +57,6 @@ pub(crate) use plan::{apply_plan, plan};
 pub(crate) use rebalance::plan_rebalance;
 pub(crate) use record_review::{RECORD_REVIEW, review_records};
 pub(crate) use reserved::SYSTEM_NAMESPACES;
-pub(crate) use scale::scale_of;
 pub(crate) use verbs::{admit_pod, create, patch, target_of, update};
 
 /// The most attempts of a write that conflicts with others.

@@ -12,9 +12,9 @@ use skep_state::State;
 use super::{
     admission,
     carry_over::{self, carried_over},
-    formerly_dropped, pod, resize, scale, strategy,
+    formerly_dropped, pod, resize, strategy,
 };
-use crate::failure::Failure;
+use crate::{failure::Failure, scale};
 
 /// The target of a request in one state.
 pub(super) struct View<'a> {
@@ -117,7 +117,7 @@ impl<'a> View<'a> {
             return Ok(decoded);
         };
         if self.is_scale() {
-            return scale::scaled(self.state, live, &document);
+            return super::scale::scaled(self.state, live, &document);
         }
         if self.is_status() {
             return self.decode_status(live, before, &document, validation);

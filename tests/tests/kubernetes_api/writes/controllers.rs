@@ -104,3 +104,45 @@ fn policies_refuse_and_change_what_skep_itself_writes() {
         1
     );
 }
+
+/// Refuses skep's changes of whole namespaces, ConfigMaps and Deployments, and adds a replica to each `Scale`.
+const SUBRESOURCES: &str = r#"
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: {name: frozen}
+spec:
+  matchConstraints:
+    resourceRules: [{operations: [UPDATE, DELETE], apiGroups: ['', apps], apiVersions: [v1], resources: [namespaces, configmaps, deployments]}]
+  validations: [{expression: "!request.userInfo.username.matches('namespace-controller|autoscaler')"}]
+---
+{apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingAdmissionPolicyBinding, metadata: {name: frozen}, spec: {policyName: frozen, validationActions: [Deny]}}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: MutatingAdmissionPolicy
+metadata: {name: spare}
+spec:
+  matchConstraints: {resourceRules: [{operations: [UPDATE], apiGroups: [apps], apiVersions: [v1], resources: [deployments/scale]}]}
+  reinvocationPolicy: Never
+  mutations:
+  - {patchType: JSONPatch, jsonPatch: {expression: "[JSONPatch{op: 'add', path: '/spec/replicas', value: object.spec.replicas + 1}]"}}
+---
+{apiVersion: admissionregistration.k8s.io/v1, kind: MutatingAdmissionPolicyBinding, metadata: {name: spare}, spec: {policyName: spare}}
+"#;
+
+#[test]
+fn controllers_finalize_and_scale_through_the_subresources() {
+    let cluster = Cluster::start_listening(&[]);
+    cluster.apply(&skep_tests::manifest::sleepers("web", 1));
+    cluster.apply(SUBRESOURCES);
+    ok(&cluster, "skep create namespace frozen", "");
+    shows(
+        &cluster,
+        "skep get configmaps -n frozen -o name",
+        "kube-root-ca.crt",
+    );
+    ok(&cluster, "kubectl delete namespace frozen --timeout 60s", "");
+    ok(&cluster, "kubectl autoscale deployment web --min 2 --max 5", "");
+    cluster.watch("deployment/web", "it has the spare replica", SOON, |web| {
+        (web["spec"]["replicas"] == json!(3)).then_some(())
+    });
+}

@@ -109,9 +109,13 @@ pub(super) fn configure(cluster: &Cluster, sort: &str, hooks: &[Value]) {
 
 #[test]
 fn webhooks_at_a_url_review_the_writes_of_both_protocols() {
-    let cluster = Cluster::start_listening(&[]);
+    let directory = tempfile::tempdir().unwrap();
+    let log = directory.path().join("audit.log");
+    let cluster = Cluster::start_listening(&["--audit-log-path", log.to_str().unwrap()]);
     let local = Local::start(&authority("127.0.0.1"));
     mutations_are_stored(&cluster, &local);
+    a_rule_sees_the_version_that_it_names(&cluster, &local);
+    annotations_reach_the_audit_log(&cluster, &local, &log);
     every_operation_is_reviewed(&cluster, &local);
     configure(&cluster, "Validating", &[]);
     conversion::check(&cluster, |path| local.hook(path, "gadgets"));
@@ -156,6 +160,45 @@ fn mutations_are_stored(cluster: &Cluster, local: &Local) {
         "metadata.namespace: Invalid value: may not be changed",
     );
     configure(cluster, "Mutating", &[]);
+}
+
+fn a_rule_sees_the_version_that_it_names(cluster: &Cluster, local: &Local) {
+    let of = |path: &str, group: &str, resources: &str| {
+        let mut hook = local.hook(path, resources);
+        hook["rules"][0]["apiGroups"] = json!([group]);
+        hook["rules"][0]["apiVersions"] = json!(["v1"]);
+        hook
+    };
+    configure(
+        cluster,
+        "Mutating",
+        &[of("target", "autoscaling", "horizontalpodautoscalers")],
+    );
+    configure(cluster, "Validating", &[of("deny", "events.k8s.io", "events")]);
+    let autoscaler = "{apiVersion: autoscaling/v2, kind: HorizontalPodAutoscaler, metadata: {name: a}, spec: {maxReplicas: 2, \
+                      scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: a}, behavior: {scaleDown: {selectPolicy: Disabled}}}}";
+    let shown =
+        "{.spec.metrics[*].resource.target.averageUtilization},{.spec.behavior.scaleDown.selectPolicy}";
+    prints(
+        cluster,
+        &format!("kubectl create -f - --dry-run=server -o jsonpath={shown}"),
+        autoscaler,
+        "40,Disabled",
+    );
+    let event = "{apiVersion: v1, kind: Event, metadata: {name: a}, involvedObject: {namespace: default}}";
+    refused(cluster, "kubectl create -f -", event, "CREATE Event events/ a");
+    configure(cluster, "Mutating", &[]);
+}
+
+fn annotations_reach_the_audit_log(cluster: &Cluster, local: &Local, log: &Path) {
+    configure(cluster, "Validating", &[local.hook("audit", "configmaps")]);
+    ok(cluster, "kubectl create configmap audited", "");
+    let text = eventually("the annotation is in the audit log", SOON, || {
+        let text = std::fs::read_to_string(log).ok()?;
+        text.contains(r#""audit.example.com/verdict":"harmless""#)
+            .then_some(text)
+    });
+    assert!(!text.contains("no key"));
 }
 
 fn every_operation_is_reviewed(cluster: &Cluster, local: &Local) {

@@ -115,7 +115,9 @@ impl Bound {
         params: &Value,
         object: &Value,
     ) -> Result<Option<Value>, String> {
-        let mut mutated = object.clone();
+        let view = &self.selection.view;
+        let shown = view.shown(&input.request, object);
+        let mut mutated = shown.clone();
         if let Some(patch) = &mutation.json_patch {
             let patch = self.evaluate(&patch.expression, input, params, object)?;
             let failed_test = json_patch::apply_until_test_fails(&mut mutated, &patch);
@@ -124,19 +126,19 @@ impl Bound {
             }
         } else if let Some(configuration) = &mutation.apply_configuration {
             let stated = self.evaluate(&configuration.expression, input, params, object)?;
-            let Request { kind, version, .. } = input.request;
+            let kind = input.request.kind;
             let definition = input.state.catalog().definition(kind);
-            let schema = definition.and_then(|definition| Some(definition.version(version)?.schema()));
+            let schema = definition.and_then(|definition| Some(definition.version(&view.version)?.schema()));
             mutated = managed::overlay(kind, schema, mutated, &stated)
                 .map_err(|error| format!("invalid ApplyConfiguration: {error}"))?;
         }
-        if mutated == *object {
+        if mutated == shown {
             return Ok(None);
         }
         if mutated["kind"] != object["kind"] || !mutated["metadata"].is_object() {
             return Err("the result is no object of the request's kind".to_owned());
         }
-        (input.complete)(mutated).map(Some)
+        (input.complete)(view.restored(&input.request, mutated)).map(Some)
     }
 
     /// The policy's variables are evaluated anew, as the object may have changed.
@@ -160,7 +162,7 @@ impl Bound {
         Subject::new(
             input.state,
             &input.request,
-            &self.selection.version,
+            &self.selection.view,
             [object, input.old],
         )
     }

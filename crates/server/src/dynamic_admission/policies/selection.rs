@@ -9,7 +9,7 @@ use skep_api::{
 };
 use skep_state::State;
 
-use crate::dynamic_admission::{matching, request::Request};
+use crate::dynamic_admission::{matching, request::Request, view::View};
 
 /// No policy reviews these, so that any policy can be removed.
 const EXEMPT: [Kind; 4] = [
@@ -27,7 +27,7 @@ pub(crate) struct Selection {
     resources: Vec<MatchResources>,
     params: Option<(ParamKind, ParamRef)>,
     /// The version of the resource that the policy's rule names.
-    pub(super) version: String,
+    pub(super) view: View,
 }
 
 impl Selection {
@@ -40,12 +40,12 @@ impl Selection {
         params: Option<(&ParamKind, &ParamRef)>,
     ) -> Option<Self> {
         if EXEMPT.contains(&request.kind)
-            || binding.is_some_and(|wanted| version(state, wanted, request).is_none())
+            || binding.is_some_and(|wanted| view(state, wanted, request).is_none())
         {
             return None;
         }
         Some(Self {
-            version: version(state, policy, request)?,
+            view: view(state, policy, request)?,
             resources: [policy].into_iter().chain(binding).cloned().collect(),
             params: params.map(|(kind, wanted)| (kind.clone(), wanted.clone())),
         })
@@ -104,17 +104,17 @@ impl Selection {
     }
 }
 
-fn version(state: &State, wanted: &MatchResources, request: &Request<'_>) -> Option<String> {
+fn view(state: &State, wanted: &MatchResources, request: &Request<'_>) -> Option<View> {
     let find = |rules: &[NamedRuleWithOperations]| {
         let named = rules
             .iter()
             .filter(|rule| rule.resource_names.is_empty() || rule.resource_names.contains(&request.key.name));
         let rules: Vec<_> = named.map(NamedRuleWithOperations::rule).collect();
-        matching::version(state, &rules, wanted.match_policy, request)
+        matching::view(state, &rules, wanted.match_policy, request)
     };
     match find(&wanted.exclude_resource_rules) {
         Some(_) => None,
-        None if wanted.resource_rules.is_empty() => Some(request.version.to_owned()),
+        None if wanted.resource_rules.is_empty() => Some(View::of(request)),
         None => find(&wanted.resource_rules),
     }
 }

@@ -65,7 +65,7 @@ impl Bound {
         }
         let violations = match self.selection.params(state, request) {
             Ok(params) => {
-                let subject = Subject::new(state, request, &self.selection.version, versions);
+                let subject = Subject::new(state, request, &self.selection.view, versions);
                 params
                     .iter()
                     .flat_map(|params| self.evaluate(request, &subject, params))

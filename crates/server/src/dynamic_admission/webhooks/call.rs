@@ -6,7 +6,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
 use http::header::{ACCEPT, CONTENT_TYPE};
 use serde_json::{Value, json};
-use skep_api::OperationType;
+use skep_api::{OperationType, names};
 use skep_http::FetchError;
 
 use super::{address::address, failing, hook::Hook};
@@ -20,6 +20,8 @@ use crate::{
     streams::Streams,
 };
 
+const ANNOTATIONS_MAX: usize = 16;
+const ANNOTATION_CHARS_MAX: usize = 4096;
 const WARNINGS_MAX: usize = 16;
 const WARNING_CHARS_MAX: usize = 256;
 
@@ -44,7 +46,12 @@ pub(crate) async fn call(
     let mut review = admission_review(hook, request, object, old);
     let state = streams.replica.view();
     let Some(converter) = Converter::of(streams, &state, request.kind) else {
-        return post(streams, hook, &review).await;
+        let mut response = post(streams, hook, request, &review).await?;
+        if hook.view.has_other_fields() {
+            let patched = response.patched(&review["request"]["object"])?;
+            response.replace_by(patched.map(|patched| hook.view.restored(request, patched)));
+        }
+        return Ok(response);
     };
     // The webhook sees, and patches, the version of its rule.
     let deleted = state
@@ -56,23 +63,26 @@ pub(crate) async fn call(
     ];
     let why = |failure: Failure| tonic::Status::from(failure).message().to_owned();
     converter
-        .documents(&hook.version, &mut shown)
+        .documents(&hook.view.version, &mut shown)
         .await
         .map_err(why)?;
     [review["request"]["object"], review["request"]["oldObject"]] = shown;
-    let mut response = post(streams, hook, &review).await?;
+    let mut response = post(streams, hook, request, &review).await?;
     let mut patched = Vec::from_iter(response.patched(&review["request"]["object"])?);
     converter
         .documents(request.version, &mut patched)
         .await
         .map_err(why)?;
-    response.patch = patched
-        .pop()
-        .map(|whole| json!([{ "op": "replace", "path": "", "value": whole }]));
+    response.replace_by(patched.pop());
     Ok(response)
 }
 
-async fn post(streams: &Arc<Streams>, hook: &Hook, review: &Value) -> Result<WebhookResponse, String> {
+async fn post(
+    streams: &Arc<Streams>,
+    hook: &Hook,
+    request: &Request<'_>,
+    review: &Value,
+) -> Result<WebhookResponse, String> {
     let (url, route, options) = address(&hook.webhook);
     let url = format!("{url}?timeout={}s", hook.webhook.timeout_seconds);
     let post = http::Request::post(&url)
@@ -98,9 +108,23 @@ async fn post(streams: &Arc<Streams>, hook: &Hook, review: &Value) -> Result<Web
     match &answer["response"] {
         Value::Null => Err("its answer has no `response`".to_owned()),
         response if uid_is_optional || response["uid"] == review["request"]["uid"] => {
+            annotate(hook, request, response);
             WebhookResponse::of(response)
         }
         _ => Err("`response.uid` must repeat `request.uid`".to_owned()),
+    }
+}
+
+/// Adds the response's `auditAnnotations` to the request's entry in the audit log.
+fn annotate(hook: &Hook, request: &Request<'_>, response: &Value) {
+    let Some((trail, annotations)) = request.trail.zip(response["auditAnnotations"].as_object()) else {
+        return;
+    };
+    for (key, value) in annotations.iter().take(ANNOTATIONS_MAX) {
+        let key = format!("{}/{key}", hook.webhook.name);
+        if let Some(value) = value.as_str().filter(|_| names::qualified_name(&key).is_none()) {
+            trail.annotate(&key, &printable(value, ANNOTATION_CHARS_MAX));
+        }
     }
 }
 
@@ -109,7 +133,7 @@ fn admission_review(hook: &Hook, request: &Request<'_>, object: &Value, old: &Va
         "apiVersion": format!("admission.k8s.io/{}", hook.webhook.review_version().unwrap_or("v1")),
         "kind": "AdmissionReview",
     });
-    review["request"] = admission_request(&hook.version, request, object, old);
+    review["request"] = admission_request(&hook.view, request, object, old);
     review
 }
 
@@ -142,6 +166,11 @@ impl WebhookResponse {
             patch: Some(patch).filter(|patch| !patch.is_null()),
             warnings,
         })
+    }
+
+    /// Makes the patch one that gives this object, or none.
+    fn replace_by(&mut self, object: Option<Value>) {
+        self.patch = object.map(|whole| json!([{ "op": "replace", "path": "", "value": whole }]));
     }
 
     pub(crate) fn warning(text: String) -> Self {

@@ -6,8 +6,9 @@ use skep_state::State;
 
 use crate::{
     dynamic_admission::{
-        matching::{labels, selects, version},
+        matching::{labels, selects, view},
         request::Request,
+        view::View,
     },
     outbound::injected_ca,
 };
@@ -24,7 +25,7 @@ pub(crate) struct Hook {
     /// As `KIND/NAME`.
     pub configuration: String,
     /// The version of the resource that the rule names.
-    pub version: String,
+    pub view: View,
 }
 
 /// The mutating and the validating webhooks for a request, in the order of their calls.
@@ -37,7 +38,7 @@ pub(crate) fn hooks(state: &State, request: &Request<'_>) -> [Vec<Hook>; 2] {
         for configuration in state.objects(kind, None) {
             hooks.extend(webhooks(configuration).iter().filter_map(|webhook| {
                 Some(Hook {
-                    version: version(state, &webhook.rules, webhook.match_policy, request)?,
+                    view: view(state, &webhook.rules, webhook.match_policy, request)?,
                     configuration: format!("{}/{}", kind.singular(), configuration.meta().name),
                     webhook: with_ca(state, configuration, webhook.clone()),
                 })

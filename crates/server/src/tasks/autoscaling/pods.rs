@@ -38,7 +38,7 @@ pub(super) async fn run(autoscaling: Arc<Autoscaling>, uid: String) {
             let mut next = history.clone();
             if commit(
                 &autoscaling,
-                "horizontal-pod-autoscaler",
+                crate::dynamic_admission::own_writes::POD_AUTOSCALER,
                 evaluate(&autoscaling.usage, &current, &answers, tick - began, &mut next),
             )
             .await
