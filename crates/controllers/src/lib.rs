@@ -81,6 +81,7 @@ pub use event_note::EventNote;
 pub use forecast::{Forecast, Placed, Preempted, forecast};
 pub use job::retries_at;
 pub use manager::{Draft, Gate, Manager, Moment, Observer, Origin, Refused, Work, WriteOutcome};
+pub use namespace::{EXTENSIONS_EMPTIED, awaited_extensions};
 pub use node::{Evictions, LEASE_NAMESPACE, Outages, is_taken_for_lost, with_kubelet_term, with_renewal};
 pub use pod_reviews::{PodReviews, ReviewedPod};
 pub use pods::status_change;

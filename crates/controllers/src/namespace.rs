@@ -3,7 +3,8 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use skep_api::{
-    Condition, ConditionStatus, Kind, Namespace, Object, ObjectKey, Resource, well_known::IN_EVERY_NAMESPACE,
+    APIService, Condition, ConditionStatus, Kind, Namespace, Object, ObjectKey, Resource,
+    well_known::IN_EVERY_NAMESPACE,
 };
 use skep_state::{Change, DeleteOptions, State, StateEvent};
 
@@ -11,6 +12,9 @@ use crate::{Context, Controller, Reconciled, pods::status_change};
 
 /// The finalizer that is removed once the contents are gone.
 const CONTENTS: &str = "kubernetes";
+
+/// The condition by which the leader reports that it has deleted a namespace's objects in the extension servers.
+pub const EXTENSIONS_EMPTIED: &str = "NamespaceExtensionContentDeleted";
 
 /// How long the contents stay after the deletion of their namespace, as in Kubernetes. `kubectl delete -f` of a manifest that
 /// begins with its namespace counts on that: it fails for each object that is gone before its turn.
@@ -51,6 +55,7 @@ impl Controller for NamespaceController {
     fn wakes(&self, state: &State, event: &StateEvent) -> Vec<ObjectKey> {
         let name = match event.kind {
             Kind::Namespace => &event.key.name,
+            Kind::APIService => return self.all(state),
             _ if event.after.is_none() || changes_finalizers(event) => &event.key.namespace,
             _ => return Vec::new(),
         };
@@ -85,6 +90,9 @@ impl Controller for NamespaceController {
                 result.changes.push(change);
                 return result;
             }
+            if awaited_extensions(ctx.state, namespace).next().is_some() {
+                return result;
+            }
             let mut namespace = namespace.clone();
             namespace
                 .spec
@@ -105,6 +113,22 @@ impl Controller for NamespaceController {
         }
         result
     }
+}
+
+/// The extension servers that may still have objects of a namespace that is being deleted.
+///
+/// One that is not available holds no namespace: in Kubernetes, a broken metrics server is the usual cause of one that never goes.
+pub fn awaited_extensions<'a>(
+    state: &'a State,
+    namespace: &Namespace,
+) -> impl Iterator<Item = &'a APIService> {
+    let holds = |conditions: &[Condition], name| {
+        Condition::find(conditions, name).is_some_and(|one| one.status == ConditionStatus::True)
+    };
+    let is_due = namespace.metadata.is_deleting() && !holds(&namespace.status.conditions, EXTENSIONS_EMPTIED);
+    let services = state.list::<APIService>(None);
+    services
+        .filter(move |one| is_due && one.spec.service.is_some() && holds(&one.status.conditions, "Available"))
 }
 
 /// The rest of [`GRACE`], unless the namespace has only what the cluster has put there, or the clock was set back.

@@ -12,7 +12,7 @@ use tonic::body::Body;
 
 pub use self::{
     cache::Cache,
-    resources::{get, resources},
+    resources::{RequestError, get, request, resources},
 };
 pub(crate) use self::{cache::ResourceList, resources::discover_all, schemas::schemas};
 use crate::{

@@ -1,11 +1,11 @@
 //! Discovers the resources of an extension server.
 
-use std::sync::Arc;
+use std::{fmt::Display, sync::Arc};
 
 use bytes::Bytes;
 use futures::future::join_all;
 use http::{
-    Request,
+    Method, Request, StatusCode,
     header::{ACCEPT, HOST},
 };
 use serde_json::Value;
@@ -20,6 +20,16 @@ const MESSAGE_CHARS_MAX: usize = 200;
 
 /// The user in whose name discovery documents and schemas are read.
 pub(super) const AGGREGATOR: &str = "system:kube-aggregator";
+
+/// Why an extension server has given no document.
+#[derive(Debug, thiserror::Error)]
+#[error("{message}")]
+pub struct RequestError {
+    /// The code of its answer, if that is an error.
+    pub code: Option<StatusCode>,
+    /// It names the path.
+    pub message: String,
+}
 
 /// Asks for the entries of the `APIResourceList` of the APIService's group and version.
 ///
@@ -51,14 +61,35 @@ pub(super) async fn get_absolute(
     user: &str,
     path: &str,
 ) -> Result<Value, String> {
-    let request = Request::get(path)
+    let answer = request(connection, service, user, Method::GET, path).await;
+    answer.map_err(|error| error.to_string())
+}
+
+/// Sends a request without a body, as [`get`] does, for any path of the server.
+///
+/// # Errors
+/// If the answer is no success, or no JSON.
+pub async fn request(
+    connection: Connection,
+    service: &APIService,
+    user: &str,
+    method: Method,
+    path: &str,
+) -> Result<Value, RequestError> {
+    let failed = |why: &dyn Display| RequestError {
+        code: None,
+        message: format!("{path}: {why}"),
+    };
+    let request = Request::builder()
+        .method(method)
+        .uri(path)
         .header(HOST, &service.metadata.name)
         .header(ACCEPT, mime::JSON)
         .header(USER_HEADER, user.as_bytes())
         .header(GROUP_HEADER, "system:masters");
-    let request = request.body(Bytes::new()).map_err(|error| error.to_string())?;
+    let request = request.body(Bytes::new()).map_err(|error| failed(&error))?;
     let response = skep_http::exchange(connection, request, DOCUMENT_BYTES_MAX).await;
-    let response = response.map_err(|error| format!("{path}: {error}"))?;
+    let response = response.map_err(|error| failed(&error))?;
     let document = serde_json::from_slice::<Value>(response.body());
     if !response.status().is_success() {
         let status = document.unwrap_or_default();
@@ -67,11 +98,13 @@ pub(super) async fn get_absolute(
             .filter(|c| !c.is_control())
             .take(MESSAGE_CHARS_MAX)
             .collect();
-        return Err(format!("{path} answered {} {message}", response.status())
-            .trim_end()
-            .to_owned());
+        let message = format!("{path} answered {} {message}", response.status());
+        return Err(RequestError {
+            code: Some(response.status()),
+            message: message.trim_end().to_owned(),
+        });
     }
-    document.map_err(|error| format!("{path} is not JSON: {error}"))
+    document.map_err(|error| failed(&format_args!("the answer is not JSON: {error}")))
 }
 
 /// One resource list for each APIService, from the cache where possible.

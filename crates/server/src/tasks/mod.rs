@@ -10,6 +10,7 @@ mod bootstrap;
 mod certificates;
 mod checks;
 mod controllers;
+mod extension_contents;
 mod extensions;
 mod format;
 mod images;
@@ -43,6 +44,7 @@ use self::{
     autoscaling::{NodeAutoscaling, PodAutoscaling, Provisioning},
     certificates::Certificates,
     checks::Checks,
+    extension_contents::ExtensionContents,
     extensions::Extensions,
     images::ImageCopies,
     pod_api::PodApi,
@@ -116,6 +118,7 @@ impl Leader {
             runner.run(SecretSync::new(&self.streams, self.secret_sources.clone())),
             runner.run(Checks::new(self.streams.clone())),
             runner.run(Extensions(self.streams.clone())),
+            runner.run(ExtensionContents(self.streams.clone())),
             runner.run(Signer(replica.clone())),
             runner.run(PodAutoscaling(self.autoscaling.clone())),
             runner.run(Provisioning(self.autoscaling.clone())),

@@ -66,6 +66,22 @@ fn check_schemas(cluster: &Cluster) {
     refused(cluster, &format!("kubectl get --raw {url}/more"), "", "NotFound");
 }
 
+fn a_namespace_goes_after_its_objects_in_the_server(cluster: &Cluster) {
+    let stored = || {
+        ["toys", "games"].map(|plural| {
+            let list = raw(
+                cluster,
+                &format!("/apis/toys.example.com/v1/namespaces/attic/{plural}"),
+            );
+            list["items"].as_array().unwrap().len()
+        })
+    };
+    ok(cluster, "kubectl create namespace attic", "");
+    assert_eq!(stored(), [1, 1]);
+    ok(cluster, "kubectl delete namespace attic --timeout 60s", "");
+    assert_eq!(stored(), [0, 0]);
+}
+
 pub(super) fn check(cluster: &Cluster) {
     let proxied = raw(
         cluster,
@@ -96,6 +112,8 @@ pub(super) fn check(cluster: &Cluster) {
         "{seen}"
     );
 
+    a_namespace_goes_after_its_objects_in_the_server(cluster);
+
     register(cluster, "v1beta1.external.metrics.k8s.io", "hook", "Passed");
     check_schemas(cluster);
     cluster.apply(AUTOSCALER);
@@ -113,6 +131,13 @@ pub(super) fn check(cluster: &Cluster) {
         "",
         "ServiceUnavailable",
     );
+    ok(
+        cluster,
+        "kubectl delete apiservice v1beta1.external.metrics.k8s.io",
+        "",
+    );
+    ok(cluster, "kubectl create namespace attic", "");
+    ok(cluster, "kubectl delete namespace attic --timeout 60s", "");
     register(cluster, "v1beta1.metrics.k8s.io", "gone", "ServiceNotFound");
     assert_eq!(
         raw(cluster, "/apis/metrics.k8s.io/v1beta1/nodes")["kind"],
