@@ -44,7 +44,7 @@ const SERVER: &[&str] = &[
     "tasks",
     "agent_sessions telemetry verdict alerts write dynamic_admission image_policy pod_security images usage history read outbound streams agent_registry network",
     "authorize login join members format membership identity shared_settings peers",
-    "client_process replica config audit clock stamp shares blocking failure error",
+    "client_process replica config audit clock stamp scale shares blocking failure error",
 ];
 
 /// The agent's modules by level, from the top.

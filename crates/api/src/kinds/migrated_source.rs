@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use crate::{CsiVolumeSource, PersistentVolume, SecretReference};
+use crate::{CsiVolumeSource, ForeignPersistentSource, ObjectMeta, SecretReference};
 
 /// For each driver: the field of the source, the provisioner of a class after `kubernetes.io/`, and the driver's name.
 pub(super) const DRIVERS: [(&str, &str, &str); 7] = [
@@ -20,21 +20,25 @@ pub(super) const DRIVERS: [(&str, &str, &str); 7] = [
     ("vsphereVolume", "vsphere-volume", "csi.vsphere.vmware.com"),
 ];
 
-/// The driver that stands in for the volume's source.
-pub(super) fn driver(volume: &PersistentVolume) -> Option<&'static str> {
-    let field = volume.spec.foreign.name()?;
+/// The driver that stands in for the source.
+pub(super) fn driver(foreign: &ForeignPersistentSource) -> Option<&'static str> {
+    let field = foreign.name()?;
     DRIVERS.iter().find(|one| one.0 == field).map(|one| one.2)
 }
 
 /// `None` for any other source, and for a disk that its driver cannot serve.
-pub(super) fn translate(volume: &PersistentVolume) -> Option<CsiVolumeSource> {
-    let driver = driver(volume)?;
-    let field = volume.spec.foreign.name()?;
-    let stated = volume.spec.foreign.get(field)?;
+pub(super) fn translate(
+    volume: &ObjectMeta,
+    foreign: &ForeignPersistentSource,
+    claim_namespace: Option<&str>,
+) -> Option<CsiVolumeSource> {
+    let driver = driver(foreign)?;
+    let field = foreign.name()?;
+    let stated = foreign.get(field)?;
     let mut source = match field {
         "awsElasticBlockStore" => aws_disk(stated)?,
         "azureDisk" => azure_disk(stated)?,
-        "azureFile" => azure_share(volume, stated)?,
+        "azureFile" => azure_share(volume, stated, claim_namespace)?,
         "gcePersistentDisk" => google_disk(volume, stated),
         "portworxVolume" => portworx(volume, stated),
         "vsphereVolume" => {
@@ -93,22 +97,21 @@ fn azure_disk(stated: &Value) -> Option<CsiVolumeSource> {
         .then(|| source(text(stated, "diskURI"), optional.chain([("kind", "Managed")])))
 }
 
-fn azure_share(volume: &PersistentVolume, stated: &Value) -> Option<CsiVolumeSource> {
+fn azure_share(
+    volume: &ObjectMeta,
+    stated: &Value,
+    claim_namespace: Option<&str>,
+) -> Option<CsiVolumeSource> {
     let [name, share] = ["secretName", "shareName"].map(|field| text(stated, field));
-    let of_claim = volume
-        .spec
-        .claim_ref
-        .as_ref()
-        .map(|claim| claim.namespace.as_str());
-    let namespace = stated["secretNamespace"].as_str().or(of_claim)?;
+    let namespace = stated["secretNamespace"].as_str().or(claim_namespace)?;
     let account = name
         .strip_prefix("azure-storage-account-")
         .and_then(|rest| rest.strip_suffix("-secret"))
         .unwrap_or(name);
-    let annotations = &volume.metadata.annotations;
+    let annotations = &volume.annotations;
     let group = annotations.get("kubernetes.io/azure-file-resource-group");
     let group = group.map_or("", String::as_str);
-    let handle = [group, account, share, &volume.metadata.name, namespace].join("#");
+    let handle = [group, account, share, &volume.name, namespace].join("#");
     Some(CsiVolumeSource {
         node_stage_secret_ref: Some(secret(namespace, name)),
         ..source(&handle, [("sharename", share)])
@@ -116,12 +119,12 @@ fn azure_share(volume: &PersistentVolume, stated: &Value) -> Option<CsiVolumeSou
 }
 
 /// The volume's label has its zone, or the zones of a regional disk.
-fn google_disk(volume: &PersistentVolume, stated: &Value) -> CsiVolumeSource {
+fn google_disk(volume: &ObjectMeta, stated: &Value) -> CsiVolumeSource {
     const LABELS: [&str; 2] = [
         "failure-domain.beta.kubernetes.io/zone",
         "topology.kubernetes.io/zone",
     ];
-    let mut zones = LABELS.iter().filter_map(|key| volume.metadata.labels.get(key));
+    let mut zones = LABELS.iter().filter_map(|key| volume.labels.get(key));
     let zones = zones.find(|zones| !zones.is_empty());
     let zones = zones.map_or("UNSPECIFIED", String::as_str);
     let place = match zones
@@ -137,10 +140,10 @@ fn google_disk(volume: &PersistentVolume, stated: &Value) -> CsiVolumeSource {
     source(&handle, [("partition", partition.as_str())])
 }
 
-fn portworx(volume: &PersistentVolume, stated: &Value) -> CsiVolumeSource {
+fn portworx(volume: &ObjectMeta, stated: &Value) -> CsiVolumeSource {
     let [namespace, name] = ["namespace", "name"].map(|part| {
         let key = format!("openstorage.io/auth-secret-{part}");
-        volume.metadata.annotations.get(&key)
+        volume.annotations.get(&key)
     });
     let login = namespace
         .zip(name)
@@ -152,56 +155,5 @@ fn portworx(volume: &PersistentVolume, stated: &Value) -> CsiVolumeSource {
         node_publish_secret_ref: login.clone(),
         node_expand_secret_ref: login,
         ..source(text(stated, "volumeID"), None)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use expect_test::expect;
-    use serde_json::json;
-
-    use super::*;
-
-    #[test]
-    fn each_former_source_becomes_that_of_its_driver() {
-        let zones = |zones: &str| json!({ "labels": { "topology.kubernetes.io/zone": zones } });
-        let login = json!({ "annotations": { "openstorage.io/auth-secret-name": "token", "openstorage.io/auth-secret-namespace": "px" } });
-        let cases = json!([
-            [{}, { "awsElasticBlockStore": { "volumeID": "vol-1", "fsType": "xfs", "readOnly": true } }],
-            [{}, { "awsElasticBlockStore": { "volumeID": "aws://eu-west-1a/vol-1", "partition": 2 } }],
-            [{}, { "awsElasticBlockStore": { "volumeID": "aws://eu-west-1a/disk" } }],
-            [{}, { "azureDisk": { "diskURI": "/disks/a", "kind": "Managed", "cachingMode": "None", "fsType": "ext4" } }],
-            [{}, { "azureDisk": { "diskURI": "/disks/a", "kind": "Shared" } }],
-            [{ "name": "files" }, { "azureFile": { "secretName": "azure-storage-account-one-secret", "shareName": "share" }, "claimRef": { "namespace": "shop" } }],
-            [{}, { "azureFile": { "secretName": "one", "shareName": "share" } }],
-            [{}, { "cinder": { "volumeID": "7" } }],
-            [{}, { "gcePersistentDisk": { "pdName": "disk" } }],
-            [zones("europe-west1-b"), { "gcePersistentDisk": { "pdName": "disk", "partition": 1 } }],
-            [zones("europe-west1-b__europe-west1-c"), { "gcePersistentDisk": { "pdName": "disk" } }],
-            [login, { "portworxVolume": { "volumeID": "7" } }],
-            [{}, { "vsphereVolume": { "volumePath": "[store] a.vmdk", "storagePolicyName": "gold" } }],
-            [{}, { "iscsi": { "iqn": "a" } }],
-        ]);
-        let lines = cases.as_array().unwrap().iter().map(|case| {
-            let volume: PersistentVolume =
-                serde_json::from_value(json!({ "metadata": case[0], "spec": case[1] })).unwrap();
-            format!("{}\n", json!(volume.external()))
-        });
-        expect![[r##"
-            {"driver":"ebs.csi.aws.com","fsType":"xfs","readOnly":true,"volumeAttributes":{"partition":"0"},"volumeHandle":"vol-1"}
-            {"driver":"ebs.csi.aws.com","volumeAttributes":{"partition":"2"},"volumeHandle":"vol-1"}
-            null
-            {"driver":"disk.csi.azure.com","fsType":"ext4","volumeAttributes":{"cachingmode":"None","fstype":"ext4","kind":"Managed"},"volumeHandle":"/disks/a"}
-            null
-            {"driver":"file.csi.azure.com","nodeStageSecretRef":{"name":"azure-storage-account-one-secret","namespace":"shop"},"volumeAttributes":{"sharename":"share"},"volumeHandle":"#one#share#files#shop"}
-            null
-            {"driver":"cinder.csi.openstack.org","volumeHandle":"7"}
-            {"driver":"pd.csi.storage.gke.io","volumeAttributes":{"partition":""},"volumeHandle":"projects/UNSPECIFIED/zones/UNSPECIFIED/disks/disk"}
-            {"driver":"pd.csi.storage.gke.io","volumeAttributes":{"partition":"1"},"volumeHandle":"projects/UNSPECIFIED/zones/europe-west1-b/disks/disk"}
-            {"driver":"pd.csi.storage.gke.io","volumeAttributes":{"partition":""},"volumeHandle":"projects/UNSPECIFIED/regions/europe-west1/disks/disk"}
-            {"controllerExpandSecretRef":{"name":"token","namespace":"px"},"controllerPublishSecretRef":{"name":"token","namespace":"px"},"driver":"pxd.portworx.com","nodeExpandSecretRef":{"name":"token","namespace":"px"},"nodePublishSecretRef":{"name":"token","namespace":"px"},"nodeStageSecretRef":{"name":"token","namespace":"px"},"volumeHandle":"7"}
-            {"driver":"csi.vsphere.vmware.com","volumeAttributes":{"storagepolicyname":"gold"},"volumeHandle":"[store] a.vmdk"}
-            null
-        "##]].assert_eq(&lines.collect::<String>());
     }
 }

@@ -243,7 +243,10 @@ impl PersistentVolume {
     pub fn external(&self) -> Option<Cow<'_, CsiVolumeSource>> {
         match &self.spec.csi {
             Some(source) => self.driver().is_none().then_some(Cow::Borrowed(source)),
-            None => migrated_source::translate(self).map(Cow::Owned),
+            None => {
+                let namespace = self.spec.claim_ref.as_ref().map(|claim| claim.namespace.as_str());
+                migrated_source::translate(&self.metadata, &self.spec.foreign, namespace).map(Cow::Owned)
+            }
         }
     }
 
@@ -251,7 +254,7 @@ impl PersistentVolume {
     pub fn external_driver(&self) -> Option<&str> {
         match self.external()? {
             Cow::Borrowed(source) => Some(&source.driver),
-            Cow::Owned(_) => migrated_source::driver(self),
+            Cow::Owned(_) => migrated_source::driver(&self.spec.foreign),
         }
     }
 

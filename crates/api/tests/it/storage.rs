@@ -1,6 +1,7 @@
 //! Validation of storage classes, volumes and claims.
 
 use expect_test::expect;
+use serde_json::json;
 use skep_api::{
     FieldError, Object,
     admit::{Validation, decode},
@@ -77,4 +78,47 @@ fn rates_of_classes_and_host_devices_are_checked() {
         let errors = lines(&read(&format!("{{metadata: {{name: a}}, {kind}: {{{fields}}}}}")).unwrap_err());
         assert!(errors.contains(expected), "{errors}");
     }
+}
+
+#[test]
+fn each_former_source_becomes_that_of_its_driver() {
+    let zones = |zones: &str| json!({ "labels": { "topology.kubernetes.io/zone": zones } });
+    let login = json!({ "annotations": { "openstorage.io/auth-secret-name": "token", "openstorage.io/auth-secret-namespace": "px" } });
+    let cases = json!([
+        [{}, { "awsElasticBlockStore": { "volumeID": "vol-1", "fsType": "xfs", "readOnly": true } }],
+        [{}, { "awsElasticBlockStore": { "volumeID": "aws://eu-west-1a/vol-1", "partition": 2 } }],
+        [{}, { "awsElasticBlockStore": { "volumeID": "aws://eu-west-1a/disk" } }],
+        [{}, { "azureDisk": { "diskURI": "/disks/a", "kind": "Managed", "cachingMode": "None", "fsType": "ext4" } }],
+        [{}, { "azureDisk": { "diskURI": "/disks/a", "kind": "Shared" } }],
+        [{ "name": "files" }, { "azureFile": { "secretName": "azure-storage-account-one-secret", "shareName": "share" }, "claimRef": { "namespace": "shop" } }],
+        [{}, { "azureFile": { "secretName": "one", "shareName": "share" } }],
+        [{}, { "cinder": { "volumeID": "7" } }],
+        [{}, { "gcePersistentDisk": { "pdName": "disk" } }],
+        [zones("europe-west1-b"), { "gcePersistentDisk": { "pdName": "disk", "partition": 1 } }],
+        [zones("europe-west1-b__europe-west1-c"), { "gcePersistentDisk": { "pdName": "disk" } }],
+        [login, { "portworxVolume": { "volumeID": "7" } }],
+        [{}, { "vsphereVolume": { "volumePath": "[store] a.vmdk", "storagePolicyName": "gold" } }],
+        [{}, { "iscsi": { "iqn": "a" } }],
+    ]);
+    let lines = cases.as_array().unwrap().iter().map(|case| {
+        let volume: skep_api::PersistentVolume =
+            serde_json::from_value(json!({ "metadata": case[0], "spec": case[1] })).unwrap();
+        format!("{}\n", json!(volume.external()))
+    });
+    expect![[r##"
+        {"driver":"ebs.csi.aws.com","fsType":"xfs","readOnly":true,"volumeAttributes":{"partition":"0"},"volumeHandle":"vol-1"}
+        {"driver":"ebs.csi.aws.com","volumeAttributes":{"partition":"2"},"volumeHandle":"vol-1"}
+        null
+        {"driver":"disk.csi.azure.com","fsType":"ext4","volumeAttributes":{"cachingmode":"None","fstype":"ext4","kind":"Managed"},"volumeHandle":"/disks/a"}
+        null
+        {"driver":"file.csi.azure.com","nodeStageSecretRef":{"name":"azure-storage-account-one-secret","namespace":"shop"},"volumeAttributes":{"sharename":"share"},"volumeHandle":"#one#share#files#shop"}
+        null
+        {"driver":"cinder.csi.openstack.org","volumeHandle":"7"}
+        {"driver":"pd.csi.storage.gke.io","volumeAttributes":{"partition":""},"volumeHandle":"projects/UNSPECIFIED/zones/UNSPECIFIED/disks/disk"}
+        {"driver":"pd.csi.storage.gke.io","volumeAttributes":{"partition":"1"},"volumeHandle":"projects/UNSPECIFIED/zones/europe-west1-b/disks/disk"}
+        {"driver":"pd.csi.storage.gke.io","volumeAttributes":{"partition":""},"volumeHandle":"projects/UNSPECIFIED/regions/europe-west1/disks/disk"}
+        {"controllerExpandSecretRef":{"name":"token","namespace":"px"},"controllerPublishSecretRef":{"name":"token","namespace":"px"},"driver":"pxd.portworx.com","nodeExpandSecretRef":{"name":"token","namespace":"px"},"nodePublishSecretRef":{"name":"token","namespace":"px"},"nodeStageSecretRef":{"name":"token","namespace":"px"},"volumeHandle":"7"}
+        {"driver":"csi.vsphere.vmware.com","volumeAttributes":{"storagepolicyname":"gold"},"volumeHandle":"[store] a.vmdk"}
+        null
+    "##]].assert_eq(&lines.collect::<String>());
 }

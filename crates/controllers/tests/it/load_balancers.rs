@@ -295,7 +295,7 @@ fn a_service_that_is_created_again_is_warned_of_the_proxy_and_can_take_its_port_
     let mut cloud = crate::counterparts::site();
     crate::counterparts::mark(&mut cloud, skep_api::marks::CLOUD, Some("true"));
     cloud.status::<Node>("a", |node| {
-        node.status.ingress = sim.get::<Node>("a").status.ingress
+        node.status.ingress = sim.get::<Node>("a").status.ingress;
     });
     assert_eq!(at_write(&cloud, &edge), [""; 0]);
     sim.create(edge.clone());

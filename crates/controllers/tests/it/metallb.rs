@@ -582,6 +582,33 @@ fn pools_are_left_to_a_metallb_that_runs_even_for_a_class_only() {
 }
 
 #[test]
+fn metallbs_annotation_is_no_finding_once_another_balancer_has_written_the_address() {
+    for (manager, findings) in [("controller", 1), ("kube-vip", 0)] {
+        let mut sim = migrated();
+        let mut web = crate::load_balancers::balanced("web", 80).build();
+        let metadata = serde_json::json!({
+            "name": "web", "namespace": "default", "annotations": { "metallb.io/ip-allocated-from-pool": "lan" },
+            "managedFields": [{
+                "manager": manager, "operation": "Update", "subresource": "status", "fieldsType": "FieldsV1",
+                "fieldsV1": { "f:status": { "f:loadBalancer": { "f:ingress": {} } } },
+            }],
+        });
+        web.metadata = serde_json::from_value(metadata).unwrap();
+        sim.create(web);
+        sim.status::<Service>("web", |web| {
+            web.status =
+                serde_json::from_str(r#"{"loadBalancer": {"ingress": [{"ip": "192.168.1.9"}]}}"#).unwrap();
+        });
+        sim.settle();
+        assert_eq!(
+            skep_controllers::unserved(&sim.state).len(),
+            findings,
+            "{manager}"
+        );
+    }
+}
+
+#[test]
 fn an_address_that_metallb_has_kept_outlasts_its_removal_with_and_without_the_pool() {
     const LAN: &str = "spec: {addresses: [192.168.1.8/30]}";
     for keeps_pool in [true, false] {

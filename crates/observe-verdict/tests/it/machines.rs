@@ -198,7 +198,10 @@ fn a_webhook_without_its_service_is_one_finding_also_after_a_failed_call() {
         ];
         observed.servers[0].sighting = Some(seen(0, &names.map(|name| (Part::Webhook, name, "refused"))));
     });
-    expect![[r#""#]].assert_eq(&lines(&found));
+    expect![[r#"
+        WebhookFailing: the webhook b of validatingwebhookconfiguration/one: refused
+        WebhookFailing: ValidatingWebhookConfiguration one: webhook a refuses all its requests: service policy/gone does not exist
+    "#]].assert_eq(&lines(&found));
 }
 
 #[test]

@@ -7,8 +7,8 @@ use skep_cel::{Access, Authorizer, CompileError, Program, Scope, check::MUTATION
 use skep_state::State;
 
 use super::{
-    request::{Request, admission_request},
-    view::View,
+    request::Request,
+    view::{View, admission_request},
 };
 
 /// A request as the values of variables.

@@ -12,8 +12,9 @@ use skep_http::FetchError;
 use super::{address::address, failing, hook::Hook};
 use crate::{
     dynamic_admission::{
-        request::{Request, admission_request},
+        request::Request,
         text::{message, printable},
+        view::admission_request,
     },
     failure::{Denial, Failure},
     outbound::{self, conversion::Converter},
