@@ -1,10 +1,6 @@
 //! `skep config export`: writes a context as the plain files that gRPC's libraries and grpcurl read.
 
-use std::{
-    fs::DirBuilder,
-    os::unix::fs::DirBuilderExt,
-    path::{Path, PathBuf},
-};
+use std::{fs::DirBuilder, os::unix::fs::DirBuilderExt, path::PathBuf};
 
 use anyhow::{Context as _, ensure};
 use clap::Args;
@@ -36,31 +32,19 @@ pub(super) fn run(args: &ExportArgs, ctx: &Context) -> anyhow::Result<()> {
     let user = config.user(&context.user).cloned().unwrap_or_default();
     let files = files(&cluster, &user).with_context(|| format!("cannot export the context \"{name}\""))?;
     let directory = &args.directory;
-    write(directory, &files)?;
+    let created = DirBuilder::new().recursive(true).mode(0o700).create(directory);
+    created.with_context(|| format!("cannot create {}", directory.display()))?;
+    for (name, content) in &files {
+        let path = directory.join(name);
+        file::replace(&path, content, Mode::PRIVATE, Durability::Synced)
+            .with_context(|| format!("cannot write {}", path.display()))?;
+    }
     let names = Vec::from_iter(files.iter().map(|(name, _)| *name));
     output::write(&format!(
         "Wrote {} to {}.\n",
         names.join(", "),
         directory.display()
     ))
-}
-
-/// Removes the files of the other kind of login, which a client might prefer.
-fn write(directory: &Path, files: &[(&str, String)]) -> anyhow::Result<()> {
-    let created = DirBuilder::new().recursive(true).mode(0o700).create(directory);
-    created.with_context(|| format!("cannot create {}", directory.display()))?;
-    for (name, content) in files {
-        let path = directory.join(name);
-        file::replace(&path, content, Mode::PRIVATE, Durability::Synced)
-            .with_context(|| format!("cannot write {}", path.display()))?;
-    }
-    for name in ["tls.crt", "tls.key", "token"] {
-        let path = directory.join(name);
-        if files.iter().all(|(written, _)| *written != name) && path.exists() {
-            std::fs::remove_file(&path).with_context(|| format!("cannot remove {}", path.display()))?;
-        }
-    }
-    Ok(())
 }
 
 fn files(cluster: &ClusterEntry, user: &UserEntry) -> anyhow::Result<Vec<(&'static str, String)>> {
@@ -132,18 +116,6 @@ mod tests {
             KeyPairFile::from_pem(&exported).unwrap().kubeconfig_pem(),
             key.kubeconfig_pem()
         );
-    }
-
-    #[test]
-    fn a_token_replaces_the_key_of_an_earlier_export() {
-        let directory = tempfile::tempdir().unwrap();
-        let (cluster, mut user) = issued(&KeyPairFile::generate());
-        write(directory.path(), &files(&cluster, &user).unwrap()).unwrap();
-        user.client_key_data.clear();
-        user.token = "secret".to_owned();
-        write(directory.path(), &files(&cluster, &user).unwrap()).unwrap();
-        let exists = ["tls.crt", "tls.key", "token"].map(|name| directory.path().join(name).exists());
-        assert_eq!(exists, [false, false, true]);
     }
 
     #[test]
