@@ -1,5 +1,7 @@
 //! Writes a new pod's `matchLabelKeys` and `mismatchLabelKeys` into its selectors, where other schedulers and autoscalers read them.
 
+use std::collections::BTreeSet;
+
 use skep_api::{
     LabelSelector, LabelSelectorOperator, LabelSelectorRequirement, Pod, PodAffinityTerm, PodSpec, StringMap,
     WeightedPodAffinityTerm,
@@ -95,14 +97,17 @@ fn require(
     keys: &[String],
     labels: &StringMap,
 ) {
-    for (key, value) in keys.iter().filter_map(|key| Some((key, labels.get(key)?))) {
-        let requirement = LabelSelectorRequirement {
+    let stated = selector.match_expressions.iter();
+    let stated = stated.filter(|one| one.operator == operator && one.values.len() == 1);
+    let mut present = BTreeSet::from_iter(stated.map(|one| (&one.key, &one.values[0])));
+    let wanted = keys.iter().filter_map(|key| Some((key, labels.get(key)?)));
+    let missing = wanted
+        .filter(|pair| present.insert(*pair))
+        .map(|(key, value)| LabelSelectorRequirement {
             key: key.clone(),
             operator,
             values: vec![value.clone()],
-        };
-        if !selector.match_expressions.contains(&requirement) {
-            selector.match_expressions.push(requirement);
-        }
-    }
+        });
+    let missing = Vec::from_iter(missing);
+    selector.match_expressions.extend(missing);
 }
