@@ -103,13 +103,13 @@ fn page(path: &str, head: &[String], is_certified: bool) -> Value {
 
 /// The namespace `attic` has one toy and one game, until they are deleted. The game outlasts its first deletion.
 fn attic(path: &str, is_deletion: bool) -> Value {
-    static STORED: Mutex<[(&str, u8); 2]> = Mutex::new([("/toys/old", 1), ("/games", 2)]);
+    static STORED: Mutex<[(&str, u8); 2]> = Mutex::new([("/toys/%C3%A4ltere%20Puppe", 1), ("/games", 2)]);
     let mut items = Vec::new();
     for (end, deletions_left) in &mut *STORED.lock().unwrap() {
         if is_deletion && path.ends_with(*end) {
             *deletions_left = deletions_left.saturating_sub(1);
-        } else if *deletions_left > 0 && path.ends_with(end.trim_end_matches("/old")) {
-            items.push(json!({ "metadata": { "name": "old" } }));
+        } else if *deletions_left > 0 && path.ends_with(end.trim_end_matches("/%C3%A4ltere%20Puppe")) {
+            items.push(json!({ "metadata": { "name": "ältere Puppe" } }));
         }
     }
     json!({ "items": items })

@@ -27,7 +27,7 @@ pub(super) const AGGREGATOR: &str = "system:kube-aggregator";
 pub struct RequestError {
     /// The code of its answer, if that is an error.
     pub code: Option<StatusCode>,
-    /// It names the path.
+    /// The failure, with the path of the request.
     pub message: String,
 }
 

@@ -11,7 +11,7 @@ use skep_proto::request::Conversion;
 pub struct Alias {
     /// The kind that is stored.
     pub kind: Kind,
-    /// It may differ from the kind's own.
+    /// The API group, which differs from the stored kind's for `events.k8s.io`.
     pub group: &'static str,
     /// Without the group.
     pub version: &'static str,

@@ -47,3 +47,9 @@ pub(crate) async fn connect(streams: &Arc<Streams>, service: &APIService) -> Res
     let connected = tokio::time::timeout(CONNECT_WITHIN, Box::pin(connecting)).await;
     connected.map_err(|_| format!("service {to}: no answer within {CONNECT_WITHIN:?}"))?
 }
+
+/// An object's name as one segment of a path; `None` for a name that Kubernetes forbids, as it could lead out of that path.
+pub(crate) fn path_segment(name: &str) -> Option<String> {
+    let is_name = !matches!(name, "" | "." | "..") && !name.contains(['/', '%']);
+    is_name.then(|| String::from_iter(form_urlencoded::byte_serialize(name.as_bytes())).replace('+', "%20"))
+}

@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use futures::future::join_all;
 use http::{Method, StatusCode};
 use serde_json::Value;
 use skep_api::{APIService, Condition, ConditionStatus, Kind, Namespace, Object, ObjectKey};
@@ -12,7 +13,7 @@ use skep_state::{Change, Precondition, State, StateEvent, Verb};
 use crate::{
     clock::now,
     failure::Failure,
-    outbound::extension::connect,
+    outbound::extension::{connect, path_segment},
     streams::Streams,
     tasks::{
         queue::{KeyedQueue, Requeue, WakeFilter},
@@ -22,7 +23,7 @@ use crate::{
 
 const USER: &str = "system:serviceaccount:kube-system:namespace-controller";
 
-/// The time of one attempt, for all servers. The next one continues.
+/// The time of one attempt at one server. The next one continues.
 const ATTEMPT: Duration = Duration::from_secs(30);
 const INTERVAL: Duration = Duration::from_secs(3);
 
@@ -51,8 +52,9 @@ impl Task for ExtensionContents {
         if services.is_empty() {
             return Ok(Requeue::OnChange);
         }
-        let problem = tokio::time::timeout(ATTEMPT, self.first_problem(&services, &name)).await;
-        let problem = problem.unwrap_or_else(|_| Some(format!("not finished within {ATTEMPT:?}")));
+        // All at once, so that a server that hangs does not keep the objects of the others.
+        let problems = join_all(services.iter().map(|service| self.problem(service, &name))).await;
+        let problem = problems.into_iter().flatten().next();
         let namespace = self.0.replica.view().get::<Namespace>(&key).cloned();
         let namespace = namespace.filter(|namespace| namespace.metadata.is_deleting());
         if let Some(change) = namespace.and_then(|namespace| with_condition(namespace, problem)) {
@@ -64,25 +66,26 @@ impl Task for ExtensionContents {
 }
 
 impl ExtensionContents {
-    /// Goes through all servers, so that one that fails does not keep the objects of the others.
-    async fn first_problem(&self, services: &[APIService], namespace: &str) -> Option<String> {
-        let mut first = None;
-        for service in services {
-            let problem = match self.empty(service, namespace).await {
-                Ok(remaining) if remaining.is_empty() => continue,
-                Ok(remaining) => format!("some {} remain", remaining.join(", ")),
-                Err(error) => error.message,
-            };
-            first.get_or_insert_with(|| format!("APIService {}: {problem}", service.metadata.name));
-        }
-        first
+    /// Why a server may still have objects of the namespace.
+    async fn problem(&self, service: &APIService, namespace: &str) -> Option<String> {
+        let problem = match tokio::time::timeout(ATTEMPT, self.empty(service, namespace)).await {
+            Ok(Ok(remaining)) if remaining.is_empty() => return None,
+            Ok(Ok(remaining)) => format!("some {} remain", remaining.join(", ")),
+            Ok(Err(error)) => error.message,
+            Err(_) => format!("not finished within {ATTEMPT:?}"),
+        };
+        Some(format!("APIService {}: {problem}", service.metadata.name))
     }
 
     /// Returns the resources that still have objects.
     async fn empty(&self, service: &APIService, namespace: &str) -> Result<Vec<String>, RequestError> {
         let discovery = self.send(service, Method::GET, "").await?;
+        let resources = discovery["resources"].as_array().ok_or_else(|| RequestError {
+            code: None,
+            message: "its server has not listed its resources".to_owned(),
+        })?;
         let mut remaining = Vec::new();
-        for resource in discovery["resources"].as_array().into_iter().flatten() {
+        for resource in resources {
             let has = |verb: &str| {
                 resource["verbs"]
                     .as_array()
@@ -110,7 +113,7 @@ impl ExtensionContents {
                     .next()
                     .is_some()
             {
-                remaining.push(plural.to_owned());
+                remaining.push(plural);
             }
         }
         Ok(remaining)
@@ -135,11 +138,9 @@ fn items(list: &Value) -> impl Iterator<Item = &Value> {
     list["items"].as_array().into_iter().flatten()
 }
 
-/// A name that stays one segment of a path, and so no subresource.
-fn segment(name: &Value) -> Option<&str> {
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_.:@".contains(c);
-    name.as_str()
-        .filter(|name| name.chars().all(is_plain) && !name.trim_matches('.').is_empty())
+/// `None` also for a subresource, whose name has a slash.
+fn segment(name: &Value) -> Option<String> {
+    path_segment(name.as_str()?)
 }
 
 /// `None` if the condition is up to date.

@@ -94,14 +94,8 @@ fn path(state: &State, autoscaler: &HorizontalPodAutoscaler, metric: &Metric<'_>
 
 /// A name as one segment of a path, which must not lead out of the autoscaler's namespace.
 fn segment(name: &str) -> Result<String, String> {
-    if matches!(name, "" | "." | "..") || name.contains(['/', '%']) {
-        return Err(format!(
-            "{name:?} is no name: it may not be `.` or `..`, or contain `/` or `%`"
-        ));
-    }
-    Ok(form_urlencoded::byte_serialize(name.as_bytes())
-        .collect::<String>()
-        .replace('+', "%20"))
+    crate::outbound::extension::path_segment(name)
+        .ok_or_else(|| format!("{name:?} is no name: it may not be `.` or `..`, or contain `/` or `%`"))
 }
 
 fn series(item: &Value) -> Result<Series, String> {
