@@ -265,6 +265,9 @@ codes! {
     PodNotStopping: Warning,
         "A deleted pod still runs 5 minutes after its grace period, on a ready node.",
         "Check that node's engine.";
+    NamespaceNotDeleted: Warning,
+        "A namespace is still there 15 minutes after its deletion.",
+        "Describe it: its conditions name the objects, finalizers or extension servers that hold it.";
     ContainerCrashing: Warning,
         "A container has crashed, and has three or more restarts. This ends once it has run twice as long as last time, or 10 minutes.",
         "Read its previous log.";

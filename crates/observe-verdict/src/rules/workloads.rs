@@ -3,8 +3,8 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use skep_api::{
-    Condition, ConditionStatus, CronJob, Deployment, Job, Kind, Node, Object, ObjectKey, ObjectMeta, Pod,
-    PodPhase, Resource, ResourceHealthStatus, Time,
+    Condition, ConditionStatus, CronJob, Deployment, Job, Kind, Namespace, Node, Object, ObjectKey,
+    ObjectMeta, Pod, PodPhase, Resource, ResourceHealthStatus, Time,
     duration::human,
     health::Health,
     rollout,
@@ -35,11 +35,15 @@ const DELAY_MAX: Duration = Duration::from_mins(5);
 /// A Job that runs may hold up the next one of its CronJob this long.
 const OVERLAP_MAX: Duration = Duration::from_hours(24);
 
+/// Above the grace periods of most pods.
+const NAMESPACE_DELETION_MAX: Duration = Duration::from_mins(15);
+
 pub(super) fn judge(findings: &mut Findings, state: &State, now: Time) {
     replicated(findings, state, now);
     state
         .list(None)
         .for_each(|one| cron_job(findings, state, one, now));
+    state.list(None).for_each(|one| namespace(findings, one, now));
     // One finding for a workload, however many pods it has.
     let mut reported = BTreeSet::from_iter(findings.0.iter().filter_map(|finding| finding.object.clone()));
     for pod in state.list::<Pod>(None) {
@@ -213,6 +217,39 @@ fn hardware(findings: &mut Findings, pod: &Pod) {
         let finding = findings.add(Code::PodInterfaceLost, pod, problem, describe("pod", &pod.key()));
         finding.on(node).began(lost.last_transition_time);
     }
+}
+
+fn namespace(findings: &mut Findings, namespace: &Namespace, now: Time) {
+    let deleted = namespace.metadata.deletion_timestamp;
+    let Some(deleted) = deleted.filter(|deleted| now.since(*deleted) > NAMESPACE_DELETION_MAX) else {
+        return;
+    };
+    let messages = namespace.status.conditions.iter().map(|one| one.message.as_str());
+    let finalizers = namespace
+        .metadata
+        .finalizers
+        .iter()
+        .chain(&namespace.spec.finalizers);
+    let why = match Vec::from_iter(messages.filter(|message| !message.is_empty())) {
+        none if none.is_empty() => format!(
+            "it has the finalizers {}",
+            Vec::from_iter(finalizers.cloned()).join(", ")
+        ),
+        messages => messages.join("; "),
+    };
+    let key = namespace.key();
+    let problem = format!(
+        "Namespace {key} was deleted {} ago: {why}",
+        human(now.since(deleted))
+    );
+    findings
+        .add(
+            Code::NamespaceNotDeleted,
+            namespace,
+            problem,
+            describe("namespace", &key),
+        )
+        .began(Some(deleted));
 }
 
 fn cron_job(findings: &mut Findings, state: &State, cron: &CronJob, now: Time) {

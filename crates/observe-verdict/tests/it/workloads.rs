@@ -1,10 +1,12 @@
 //! The findings about workloads and pods.
 
 use serde_json::{Value, json};
-use skep_api::{CronJob, Deployment, Job, Object, Pod};
+use skep_api::{CronJob, Deployment, Job, Namespace, Object, Pod};
+use skep_observe_verdict::findings;
+use skep_state::State;
 use skep_test_kit::{at, job, pod};
 
-use crate::{ids, judge, lines, object};
+use crate::{all_heard, ids, judge, lines, object};
 
 #[test]
 fn a_container_needs_attention_between_its_crashes_until_it_has_outlived_them() {
@@ -166,4 +168,20 @@ fn a_service_of_a_stack_is_named_as_its_file_names_it() {
         "skep stack ps default; skep stack logs default db"
     );
     assert_eq!(labelled("another").remedy, "skep describe pod db -n default");
+}
+
+#[test]
+fn a_namespace_that_does_not_go_says_what_holds_it() {
+    let deleted = |conditions: Value, seconds| {
+        let document = json!({ "metadata": { "deletionTimestamp": at(0), "finalizers": ["a.example/b"] }, "status": { "conditions": conditions } });
+        let state = State::from_objects(1, [object::<Namespace>("attic", document)]);
+        lines(&findings(&state, &all_heard(&state), at(seconds)))
+    };
+    assert_eq!(deleted(json!([]), 900), "");
+    assert_eq!(
+        deleted(json!([]), 1200),
+        "NamespaceNotDeleted: Namespace attic was deleted 20m ago: it has the finalizers a.example/b\n"
+    );
+    let held = json!([{ "type": "NamespaceExtensionContentDeleted", "status": "False", "message": "some toys remain" }]);
+    assert!(deleted(held, 1200).ends_with("ago: some toys remain\n"));
 }
