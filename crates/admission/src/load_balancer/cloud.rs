@@ -1,7 +1,7 @@
 //! Clusters on a cloud. Their nodes' addresses may be public ones, so a LoadBalancer waits for the cloud's manager.
 
 use skep_api::{
-    Node, Object, Service, ServiceType,
+    AddressPool, Node, Object, Service, ServiceType,
     marks::{CLOUD, STACK},
 };
 use skep_state::State;
@@ -15,6 +15,11 @@ pub fn is_on_cloud(state: &State) -> bool {
         Some(value) => value == "true",
         None => nodes.peek().is_some() && nodes.all(Node::has_cloud_manager),
     }
+}
+
+/// True if a Service without a class waits for the cloud's manager: the cluster is on a cloud, and has no pool of its own.
+pub fn gives_addresses(state: &State) -> bool {
+    is_on_cloud(state) && state.list::<AddressPool>(None).next().is_none()
 }
 
 /// True for a Service without a class that skep has made for the ports of its own machines: those that a Compose file publishes,

@@ -1,7 +1,7 @@
 //! Removes the finalizers of a program that is gone from the objects that are being deleted.
 
 use skep_admission::load_balancer::cloud::is_on_cloud;
-use skep_api::{Counterpart, Object, ObjectKey};
+use skep_api::{Counterpart, Object, ObjectKey, merge::managed::ManagedFieldsEntry};
 use skep_state::{Handover, State, StateEvent};
 
 use crate::{
@@ -63,5 +63,15 @@ fn may_be_foreign(state: &State, object: &Object) -> bool {
         return true;
     };
     let has_foreign_class = service.spec.load_balancer_class.is_some() && !service.has_own_balancer();
-    has_foreign_class || is_on_cloud(state) || is_published_by_another(state, service)
+    has_foreign_class
+        || is_on_cloud(state)
+        || is_published_by_another(state, service)
+        || service.metadata.managed_fields.iter().any(is_balancers)
+}
+
+/// True for a client that has added the finalizer to somebody else's Service. With a manifest, it comes from the author of the spec.
+fn is_balancers(entry: &ManagedFieldsEntry) -> bool {
+    let paths = entry.fields_v1.paths();
+    paths.contains(&format!(".metadata.finalizers[={BALANCER_CLEANUP:?}]"))
+        && !paths.iter().any(|path| path.starts_with(".spec"))
 }

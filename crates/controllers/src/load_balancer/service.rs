@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use skep_admission::{
     grants::{Grants, Setting},
     load_balancer::{
-        cloud::{is_on_cloud, needs_own_class},
+        cloud::{gives_addresses, is_on_cloud, needs_own_class},
         demand::{Demand, Unmet},
         metallb::{has_allocated, is_installed as is_metallb_installed, runs},
         proxy_ports, request, sharing,
@@ -156,8 +156,7 @@ pub(crate) fn other_controller(state: &State, service: &Service) -> Option<&'sta
     if is_metallb_installed(state) {
         return Some("MetalLB has taken over, so skep leaves the address to it");
     }
-    let has_pools = || state.list::<AddressPool>(None).next().is_some();
-    (service.exposure().is_none() && is_on_cloud(state) && !has_pools())
+    (service.exposure().is_none() && gives_addresses(state))
         .then_some("the cluster is on a cloud, so skep leaves the address to the cloud controller manager")
 }
 

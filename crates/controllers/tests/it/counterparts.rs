@@ -218,6 +218,30 @@ fn the_finalizer_of_a_balancer_goes_unless_a_program_may_have_made_one() {
 }
 
 #[test]
+fn a_balancer_that_has_added_its_finalizer_removes_it_itself() {
+    let finalizers =
+        serde_json::json!({ "f:finalizers": { "v:\"service.kubernetes.io/load-balancer-cleanup\"": {} } });
+    for (fields, is_held) in [
+        (serde_json::json!({ "f:metadata": finalizers }), true),
+        (
+            serde_json::json!({ "f:metadata": finalizers, "f:spec": { "f:type": {} } }),
+            false,
+        ),
+    ] {
+        let mut sim = site();
+        let mut service = balanced("web", 80).build();
+        service.metadata.finalizers = vec!["service.kubernetes.io/load-balancer-cleanup".to_owned()];
+        service.metadata.managed_fields =
+            serde_json::from_value(serde_json::json!([{ "manager": "a", "fieldsV1": fields }])).unwrap();
+        sim.create(service);
+        sim.settle();
+        sim.delete::<Service>("web", Propagation::Background);
+        sim.settle();
+        assert_eq!(sim.find::<Service>("web").is_some(), is_held, "{fields}");
+    }
+}
+
+#[test]
 fn objects_that_nobody_serves_are_named() {
     let mut sim = site();
     for text in [

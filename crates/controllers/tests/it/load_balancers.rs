@@ -298,6 +298,10 @@ fn a_service_that_is_created_again_is_warned_of_the_proxy_and_can_take_its_port_
         node.status.ingress = sim.get::<Node>("a").status.ingress;
     });
     assert_eq!(at_write(&cloud, &edge), [""; 0]);
+    let mut on_request = pool("lan", &["192.168.1.8/30"]);
+    on_request.spec.auto_assign = false;
+    cloud.create(on_request);
+    assert_eq!(at_write(&cloud, &edge).concat(), warning);
     sim.create(edge.clone());
     sim.settle();
     let in_status = skep_controllers::status_warnings(&sim.state);
