@@ -37,7 +37,7 @@ impl Stored {
             .map_err(|error| error.to_string())?;
         let before = Some(&self.document).filter(|document| !document.is_null());
         let entries = apply
-            .finish(before, &document, force)
+            .finish(before, || document.clone(), force)
             .map_err(|conflicts| conflicts.to_string())?;
         *self = Self { document, entries };
         Ok(())

@@ -181,10 +181,10 @@ impl<'a> Attempt<'a> {
             return Ok(Vec::new());
         }
         let before = self.view.before.as_ref();
-        let after = self.view.document(new);
+        let after = || self.view.content(new);
         let entries = match ownership {
-            Ownership::Update(entries) => self.manager().update(entries, before, &after),
-            Ownership::Apply(apply, force) => apply.finish(before, &after, force).map_err(|conflicts| {
+            Ownership::Update(entries) => self.manager().update(entries, before, &after()),
+            Ownership::Apply(apply, force) => apply.finish(before, after, force).map_err(|conflicts| {
                 Failure::ApplyConflict(new.kind(), new.key(), conflicts.to_string(), conflicts.causes())
             })?,
         };

@@ -12,7 +12,7 @@ const WARNINGS_MAX: usize = 20;
 /// Returns warnings about the faults that pass: those that the stored object has too, and without validation all but syntax errors.
 pub(super) fn admit(view: &View<'_>, new: &Object, validation: Validation) -> Result<Vec<String>, Failure> {
     let mut errors = match view.schema() {
-        Some(schema) => rules::violations(schema, &view.document(new), view.before.as_ref()),
+        Some(schema) => rules::violations(schema, &view.content(new), view.before.as_ref()),
         None => Vec::new(),
     };
     let found = check::faults(new);

@@ -22,7 +22,7 @@ pub(super) struct View<'a> {
     pub target: &'a Target,
     /// `None` if the request creates the object.
     pub live: Option<&'a Object>,
-    /// The whole document of `live`.
+    /// The [content](Self::content) of `live`.
     pub before: Option<Value>,
 }
 
@@ -34,7 +34,7 @@ impl<'a> View<'a> {
             live,
             before: None,
         };
-        view.before = live.map(|live| view.document(live));
+        view.before = live.map(|live| view.content(live));
         view
     }
 
@@ -88,6 +88,16 @@ impl<'a> View<'a> {
     /// The whole document, whatever the subresource.
     pub(super) fn document(&self, object: &Object) -> Value {
         self.state.catalog().document(object, self.version())
+    }
+
+    /// The whole document without `managedFields`, which would be half of it.
+    pub(super) fn content(&self, object: &Object) -> Value {
+        if object.meta().managed_fields.is_empty() {
+            return self.document(object);
+        }
+        let mut content = object.clone();
+        content.meta_mut().managed_fields = Vec::new();
+        self.document(&content)
     }
 
     /// The document that clients and webhooks edit. Their JSON patches rely on the empty fields that Kubernetes sends.

@@ -6,7 +6,7 @@ use std::fmt;
 use serde_json::Value;
 
 use super::{
-    FieldManager, FieldSet, ManagedFieldsEntry, ManagedFieldsOperation, disown, union,
+    FieldManager, FieldSet, ManagedFieldsEntry, ManagedFieldsOperation, PackedFieldSet, disown, union,
     walk::{self, Members, changed},
 };
 use crate::{
@@ -24,6 +24,8 @@ const LISTED_MAX: usize = 100;
 pub struct Apply<'a> {
     manager: FieldManager<'a>,
     stated: FieldSet,
+    /// `stated` as it is stored.
+    packed: PackedFieldSet,
     others: Vec<ManagedFieldsEntry>,
 }
 
@@ -44,19 +46,25 @@ impl<'a> FieldManager<'a> {
         manifest: &Value,
     ) -> Result<(Value, Apply<'a>), FieldError> {
         let (normal, stated) = self.normalized(manifest);
-        let mut released = self.take(&mut entries, ManagedFieldsOperation::Apply);
+        let packed = PackedFieldSet::of(&stated);
+        let mut earlier = self.take(&mut entries, ManagedFieldsOperation::Apply);
+        // Most manifests state the same fields as last time, which releases none.
+        earlier.retain(|entry| *entry.fields_v1 != packed);
+        let mut released = union(&earlier);
         let migrates = last_applied::MANAGERS.contains(&self.name) && self.subresource.is_empty();
         let last = last_applied::of(live).filter(|_| migrates);
         if let Some(last) = &last {
             let client_side =
                 entries.extract_if(.., |entry| entry.manager.ends_with(last_applied::MANAGER_SUFFIX));
             released = released
-                .union(&union(client_side))
-                .union(&self.normalized(last).1);
+                .union(union(&Vec::from_iter(client_side)))
+                .union(self.normalized(last).1);
         }
         let mut merged = walk::merged(live.clone(), &normal, self.topology(), &Path::ROOT)?;
-        let kept = union(entries.iter().cloned()).union(&stated);
-        walk::prune(&mut merged, &released, &kept, self.topology());
+        if !released.is_empty() {
+            let kept = union(&entries).union(stated.clone());
+            walk::prune(&mut merged, &released, &kept, self.topology());
+        }
         if let (Value::Object(live), Value::Object(normal), Value::Object(merged)) =
             (live, &normal, &mut merged)
         {
@@ -69,6 +77,7 @@ impl<'a> FieldManager<'a> {
         let apply = Apply {
             manager: self,
             stated,
+            packed,
             others: entries,
         };
         Ok((merged, apply))
@@ -83,36 +92,42 @@ impl<'a> FieldManager<'a> {
 }
 
 impl Apply<'_> {
-    /// The entries after the apply, given the live document and the merged one with its defaults.
+    /// The entries after the apply, given the live document and the merged one with its defaults. Without other managers, the
+    /// latter is not needed.
     ///
     /// # Errors
     /// Unless `force` is set: if the manifest changes fields that others manage.
     pub fn finish(
         mut self,
         before: Option<&Value>,
-        after: &Value,
+        after: impl FnOnce() -> Value,
         force: bool,
     ) -> Result<Vec<ManagedFieldsEntry>, Conflicts> {
-        if let Some(before) = before {
+        if let Some(before) = before.filter(|_| !self.others.is_empty()) {
+            let after = &after();
             let at = self.manager.topology();
             let written = changed(Some(before), after, at, Members::Leaves);
             // Stating a zero value removes the field from the document.
-            let touched = written.union(&changed(Some(after), before, at, Members::Leaves));
+            let touched = changed(Some(after), before, at, Members::Leaves).union(written.clone());
             let contested = touched.intersection(&self.stated);
             if !force {
                 self.check(&contested)?;
             }
             let removed = changed(Some(after), before, at, Members::All).difference(&written);
-            disown(&mut self.others, &contested.union(&removed));
+            disown(&mut self.others, &contested.union(removed));
         }
         self.manager
-            .put(&mut self.others, ManagedFieldsOperation::Apply, &self.stated);
+            .put(&mut self.others, ManagedFieldsOperation::Apply, self.packed);
         Ok(self.others)
     }
 
     fn check(&self, contested: &FieldSet) -> Result<(), Conflicts> {
         let mut conflicts = Vec::new();
-        for entry in &self.others {
+        for entry in self
+            .others
+            .iter()
+            .filter(|entry| entry.fields_v1.intersects(contested))
+        {
             let paths = entry.fields_v1.unpack().intersection(contested).paths();
             conflicts.extend(paths.into_iter().map(|path| (entry.to_string(), path)));
         }

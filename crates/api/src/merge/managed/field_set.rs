@@ -1,6 +1,6 @@
 //! [`FieldSet`]: a set of field paths and its operations, read from Kubernetes' format `FieldsV1`.
 
-use std::collections::BTreeMap;
+use std::{cmp::Ordering, collections::BTreeMap, mem};
 
 use serde::{Deserialize, Deserializer};
 use serde_json::{Map, Value};
@@ -29,7 +29,7 @@ impl FieldSet {
             .into_iter()
             .filter(|(_, child)| !child.is_empty())
             .collect();
-        children.sort_by(|a, b| a.0.cmp(&b.0));
+        children.sort_by(by_step);
         Self { is_member, children }
     }
 
@@ -43,22 +43,43 @@ impl FieldSet {
 
     /// The paths that begin with `step`, without it.
     pub(super) fn child(&self, step: &str) -> &Self {
-        let found = self.children.binary_search_by(|(other, _)| (**other).cmp(step));
-        found.map_or(&EMPTY, |index| &self.children[index].1)
+        self.position(step)
+            .map_or(&EMPTY, |index| &self.children[index].1)
     }
 
-    pub(super) fn union(&self, other: &Self) -> Self {
-        let added = other
-            .children
-            .iter()
-            .filter(|(step, _)| self.child(step).is_empty());
-        Self::new(
-            self.is_member || other.is_member,
-            self.zip(other, Self::union).chain(added.cloned()),
-        )
+    fn position(&self, step: &str) -> Option<usize> {
+        self.children
+            .binary_search_by(|(other, _)| (**other).cmp(step))
+            .ok()
+    }
+
+    pub(super) fn union(mut self, other: Self) -> Self {
+        self.is_member |= other.is_member;
+        if self.children.is_empty() {
+            self.children = other.children;
+            return self;
+        }
+        let mut added = Vec::new();
+        for (step, child) in other.children {
+            match self.position(&step) {
+                Some(index) => {
+                    let own = &mut self.children[index].1;
+                    *own = mem::take(own).union(child);
+                }
+                None => added.push((step, child)),
+            }
+        }
+        if !added.is_empty() {
+            self.children.append(&mut added);
+            self.children.sort_by(by_step);
+        }
+        self
     }
 
     pub(super) fn intersection(&self, other: &Self) -> Self {
+        if other.is_empty() {
+            return Self::default();
+        }
         Self::new(
             self.is_member && other.is_member,
             self.zip(other, Self::intersection),
@@ -78,9 +99,10 @@ impl FieldSet {
         other: &'a Self,
         combine: fn(&Self, &Self) -> Self,
     ) -> impl Iterator<Item = (Box<str>, Self)> + 'a {
-        self.children
-            .iter()
-            .map(move |(step, child)| (step.clone(), combine(child, other.child(step))))
+        self.children.iter().filter_map(move |(step, child)| {
+            let combined = combine(child, other.child(step));
+            (!combined.is_empty()).then(|| (step.clone(), combined))
+        })
     }
 
     /// The number of steps in the longest path.
@@ -108,6 +130,10 @@ impl FieldSet {
         }
         paths
     }
+}
+
+fn by_step(one: &(Box<str>, FieldSet), other: &(Box<str>, FieldSet)) -> Ordering {
+    one.0.cmp(&other.0)
 }
 
 fn printed(step: &str) -> String {

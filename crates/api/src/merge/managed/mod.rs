@@ -64,17 +64,14 @@ impl<'a> FieldManager<'a> {
         after: &Value,
     ) -> Vec<ManagedFieldsEntry> {
         let written = changed(before, after, self.topology(), Members::All);
-        if let Some(before) = before {
+        if let Some(before) = before.filter(|_| !entries.is_empty()) {
             let lost = changed(Some(after), before, self.topology(), Members::All);
-            disown(&mut entries, &lost.union(&written));
+            disown(&mut entries, &lost.union(written.clone()));
         }
         if !written.is_empty() {
-            let fields = match self.take(&mut entries, Update) {
-                earlier if earlier.is_empty() => written,
-                earlier => earlier.union(&written),
-            };
+            let fields = union(&self.take(&mut entries, Update)).union(written);
             self.merge_oldest(&mut entries);
-            self.put(&mut entries, Update, &fields);
+            self.put(&mut entries, Update, PackedFieldSet::of(&fields));
         }
         entries
     }
@@ -83,17 +80,23 @@ impl<'a> FieldManager<'a> {
         Topology::of(self.kind, self.schema)
     }
 
-    /// Removes the manager's entry and returns its fields.
-    fn take(&self, entries: &mut Vec<ManagedFieldsEntry>, operation: ManagedFieldsOperation) -> FieldSet {
+    /// Removes the manager's entry. A client may have stated several.
+    fn take(
+        &self,
+        entries: &mut Vec<ManagedFieldsEntry>,
+        operation: ManagedFieldsOperation,
+    ) -> Vec<ManagedFieldsEntry> {
         let identity = (operation, self.name, self.subresource);
-        union(entries.extract_if(.., |entry| entry.identity() == identity))
+        entries
+            .extract_if(.., |entry| entry.identity() == identity)
+            .collect()
     }
 
     fn put(
         &self,
         entries: &mut Vec<ManagedFieldsEntry>,
         operation: ManagedFieldsOperation,
-        fields: &FieldSet,
+        fields: PackedFieldSet,
     ) {
         if !fields.is_empty() {
             entries.reserve_exact(1);
@@ -103,7 +106,7 @@ impl<'a> FieldManager<'a> {
                 api_version: self.kind.api_version().to_owned(),
                 time: Some(self.now.whole_secs()),
                 fields_type: FIELDS_TYPE.to_owned(),
-                fields_v1: PackedFieldSet::of(fields).into(),
+                fields_v1: fields.into(),
                 subresource: self.subresource.to_owned(),
             });
         }
@@ -117,13 +120,13 @@ impl<'a> FieldManager<'a> {
             return;
         }
         entries.sort_by_key(|entry| (entry.operation != Update, entry.manager != ANCIENT, entry.time));
-        let fields = union(entries.drain(..updaters + 2 - UPDATERS_MAX));
+        let fields = union(entries.drain(..updaters + 2 - UPDATERS_MAX).as_slice());
         let ancient = Self {
             name: ANCIENT,
             subresource: "",
             ..*self
         };
-        ancient.put(entries, Update, &fields);
+        ancient.put(entries, Update, PackedFieldSet::of(&fields));
     }
 }
 
@@ -187,19 +190,17 @@ pub fn check_size(entries: &[ManagedFieldsEntry]) -> Result<(), FieldError> {
     ))
 }
 
-fn union(entries: impl Iterator<Item = ManagedFieldsEntry>) -> FieldSet {
-    entries.fold(FieldSet::default(), |all, entry| {
-        all.union(&entry.fields_v1.unpack())
-    })
+fn union(entries: &[ManagedFieldsEntry]) -> FieldSet {
+    let sets = entries.iter().map(|entry| entry.fields_v1.unpack());
+    sets.fold(FieldSet::default(), FieldSet::union)
 }
 
 /// Takes the fields from all managers.
 fn disown(entries: &mut Vec<ManagedFieldsEntry>, fields: &FieldSet) {
     entries.retain_mut(|entry| {
-        let owned = entry.fields_v1.unpack();
         // An untouched set stays shared with the object's earlier versions.
-        if !fields.intersection(&owned).is_empty() {
-            entry.fields_v1 = PackedFieldSet::of(&owned.difference(fields)).into();
+        if entry.fields_v1.intersects(fields) {
+            entry.fields_v1 = PackedFieldSet::of(&entry.fields_v1.unpack().difference(fields)).into();
         }
         !entry.fields_v1.is_empty()
     });

@@ -1,13 +1,17 @@
 //! [`PackedFieldSet`]: the form in which objects keep a set of field paths.
 
-use std::iter;
+use std::{fmt, iter};
 
-use serde::{Deserialize, Deserializer, Serialize, Serializer, ser::SerializeMap};
+use serde::{
+    Deserialize, Deserializer, Serialize, Serializer,
+    de::{self, DeserializeSeed, MapAccess, Visitor},
+    ser::SerializeMap,
+};
 
 use super::field_set::{FieldSet, ITSELF};
 
 /// A set of field paths in two allocations, serialized in Kubernetes' format `FieldsV1`. As a trie, it takes several times the size of that JSON.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct PackedFieldSet {
     /// The keys of the serialized form, concatenated in its order.
     keys: Box<str>,
@@ -15,7 +19,7 @@ pub struct PackedFieldSet {
     nodes: Box<[Node]>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct Node {
     /// An offset into `keys`. The key begins where that of the previous node ends.
     key_end: u32,
@@ -38,13 +42,9 @@ impl PackedFieldSet {
     }
 
     pub(super) fn of(set: &FieldSet) -> Self {
-        let mut keys = String::new();
-        let mut nodes = Vec::new();
-        append(set, &mut keys, &mut nodes);
-        Self {
-            keys: keys.into(),
-            nodes: nodes.into(),
-        }
+        let mut packer = Packer::new();
+        packer.append(set);
+        packer.finish()
     }
 
     pub(super) fn unpack(&self) -> FieldSet {
@@ -53,6 +53,11 @@ impl PackedFieldSet {
         } else {
             self.root().unpack()
         }
+    }
+
+    /// True if the two sets have a member in common.
+    pub(super) fn intersects(&self, other: &FieldSet) -> bool {
+        !self.is_empty() && self.root().intersects(other)
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -83,18 +88,52 @@ impl PackedFieldSet {
     }
 }
 
-fn append(set: &FieldSet, keys: &mut String, nodes: &mut Vec<Node>) {
-    let offset = |length: usize| u32::try_from(length).expect("no request or record has 4 GiB");
-    for (key, child) in set.entries() {
-        let index = nodes.len();
-        keys.push_str(key);
-        nodes.push(Node {
-            key_end: offset(keys.len()),
+/// Collects keys in their order.
+struct Packer {
+    keys: String,
+    nodes: Vec<Node>,
+}
+
+impl Packer {
+    fn new() -> Self {
+        Self {
+            keys: String::with_capacity(512),
+            nodes: Vec::with_capacity(64),
+        }
+    }
+
+    fn append(&mut self, set: &FieldSet) {
+        for (key, child) in set.entries() {
+            let index = self.open(key);
+            self.append(child);
+            self.close(index);
+        }
+    }
+
+    /// Adds a node and returns its index. Later nodes are its descendants, until it is closed.
+    fn open(&mut self, key: &str) -> usize {
+        self.keys.push_str(key);
+        self.nodes.push(Node {
+            key_end: offset(self.keys.len()),
             subtree_end: 0,
         });
-        append(child, keys, nodes);
-        nodes[index].subtree_end = offset(nodes.len());
+        self.nodes.len() - 1
     }
+
+    fn close(&mut self, index: usize) {
+        self.nodes[index].subtree_end = offset(self.nodes.len());
+    }
+
+    fn finish(self) -> PackedFieldSet {
+        PackedFieldSet {
+            keys: self.keys.as_str().into(),
+            nodes: self.nodes.as_slice().into(),
+        }
+    }
+}
+
+fn offset(length: usize) -> u32 {
+    u32::try_from(length).expect("no request or record has 4 GiB")
 }
 
 impl<'a> Subtree<'a> {
@@ -112,6 +151,26 @@ impl<'a> Subtree<'a> {
                 },
             ))
         })
+    }
+
+    fn intersects(self, other: &FieldSet) -> bool {
+        let has_common = |(key, child): (&str, Self)| match key {
+            ITSELF => other.is_member(),
+            step => child.intersects(other.child(step)),
+        };
+        !other.is_empty() && (self.start == self.end && other.is_member() || self.entries().any(has_common))
+    }
+
+    /// True for the form that [`PackedFieldSet::of`] gives.
+    fn is_canonical(self) -> bool {
+        let mut entries = self.entries().peekable();
+        if let Some((_, itself)) = entries.next_if(|(key, _)| *key == ITSELF)
+            && (itself.start < itself.end || entries.peek().is_none())
+        {
+            return false;
+        }
+        let mut previous = None;
+        entries.all(|(key, child)| key != ITSELF && previous.replace(key) < Some(key) && child.is_canonical())
     }
 
     fn unpack(self) -> FieldSet {
@@ -140,9 +199,72 @@ impl Serialize for PackedFieldSet {
     }
 }
 
+/// What servers have written is in the canonical form, and is decoded without a trie.
 impl<'de> Deserialize<'de> for PackedFieldSet {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        Ok(Self::of(&FieldSet::deserialize(deserializer)?))
+        let mut packer = Packer::new();
+        Children(&mut packer).deserialize(deserializer)?;
+        let as_stated = packer.finish();
+        if as_stated.root().is_canonical() {
+            return Ok(as_stated);
+        }
+        as_stated.canonical().map_err(de::Error::custom)
+    }
+}
+
+impl PackedFieldSet {
+    fn canonical(&self) -> serde_json::Result<Self> {
+        Ok(Self::of(&FieldSet::deserialize(serde_json::to_value(self)?)?))
+    }
+}
+
+/// Decodes a mapping into the descendants of the open node.
+struct Children<'a>(&'a mut Packer);
+
+/// Decodes a key into a new node, and returns its index.
+struct Key<'a>(&'a mut Packer);
+
+impl<'de> DeserializeSeed<'de> for Children<'_> {
+    type Value = ();
+
+    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<(), D::Error> {
+        deserializer.deserialize_map(self)
+    }
+}
+
+impl<'de> Visitor<'de> for Children<'_> {
+    type Value = ();
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a map")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<(), A::Error> {
+        while let Some(index) = map.next_key_seed(Key(self.0))? {
+            map.next_value_seed(Children(self.0))?;
+            self.0.close(index);
+        }
+        Ok(())
+    }
+}
+
+impl<'de> DeserializeSeed<'de> for Key<'_> {
+    type Value = usize;
+
+    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<usize, D::Error> {
+        deserializer.deserialize_str(self)
+    }
+}
+
+impl Visitor<'_> for Key<'_> {
+    type Value = usize;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a string")
+    }
+
+    fn visit_str<E: de::Error>(self, key: &str) -> Result<usize, E> {
+        Ok(self.0.open(key))
     }
 }
 
@@ -176,6 +298,13 @@ mod tests {
         );
     }
 
+    #[test]
+    fn keys_are_sorted_and_the_last_of_two_counts() {
+        let packed: PackedFieldSet =
+            serde_json::from_str(r#"{"f:b":{"f:x":{}},"f:a":{".":{}},"f:b":{}}"#).unwrap();
+        assert_eq!(serde_json::to_string(&packed).unwrap(), r#"{"f:a":{},"f:b":{}}"#);
+    }
+
     proptest! {
         #[test]
         fn packing_loses_nothing(document in documents()) {
@@ -183,6 +312,14 @@ mod tests {
             let packed = PackedFieldSet::of(&set);
             prop_assert_eq!(&packed.unpack(), &set);
             prop_assert_eq!(FieldSet::deserialize(json!(packed)).unwrap(), set);
+            prop_assert!(packed.root().is_canonical());
+            prop_assert_eq!(PackedFieldSet::deserialize(&document).unwrap(), packed);
+        }
+
+        #[test]
+        fn it_intersects_as_its_trie_does(one in documents(), other in documents()) {
+            let [one, other] = [one, other].map(|document| FieldSet::deserialize(document).unwrap());
+            prop_assert_eq!(PackedFieldSet::of(&one).intersects(&other), !one.intersection(&other).is_empty());
         }
     }
 }

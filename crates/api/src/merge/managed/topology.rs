@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 use crate::{
     Kind,
@@ -113,46 +113,39 @@ impl<'a> Topology<'a> {
 
     /// The step to an item of this list. A key that the item lacks has its default.
     pub(super) fn step(self, item: &Value) -> String {
-        let key = |name: &str, default: Option<Value>| {
-            let stated = item.get(name).filter(|value| !value.is_null()).cloned();
-            Some((name.to_owned(), stated.or(default)?))
-        };
-        let keys: Map<_, _> = match self.node {
+        let stated = |name: &str| item.get(name).filter(|value| !value.is_null());
+        match self.node {
             Node::Keyed(_, first) => {
-                let second = second_key(first).and_then(|(name, default)| key(name, Some(default.into())));
-                key(first, None).into_iter().chain(second).collect()
+                let second = second_key(first);
+                let default = second.map_or_default(|(_, default)| Value::from(default));
+                let second = second.map(|(name, _)| (name, stated(name).unwrap_or(&default)));
+                keys_step(
+                    stated(first)
+                        .map(|value| (first, value))
+                        .into_iter()
+                        .chain(second),
+                )
             }
             Node::Custom(schema) if list_type(schema) == "map" => {
                 let names = schema["x-kubernetes-list-map-keys"]
                     .as_array()
                     .into_iter()
                     .flatten();
-                let default = |name: &str| schema["items"]["properties"][name].get("default").cloned();
-                names
-                    .filter_map(Value::as_str)
-                    .filter_map(|name| key(name, default(name)))
-                    .collect()
+                let key = |name| {
+                    Some((
+                        name,
+                        stated(name).or(schema["items"]["properties"][name].get("default"))?,
+                    ))
+                };
+                keys_step(names.filter_map(Value::as_str).filter_map(key))
             }
-            _ => return format!("v:{item}"),
-        };
-        format!("k:{}", Value::Object(keys))
+            _ => format!("v:{item}"),
+        }
     }
 
-    /// The tracked parts of a granular value, by their steps.
-    pub(super) fn parts(self, value: &Value) -> BTreeMap<String, (&Value, Self)> {
-        match value {
-            Value::Object(fields) => fields
-                .iter()
-                .map(|(name, field)| (name, field, self.field(name)))
-                .filter(|(_, field, below)| below.is_stated(field) && !matches!(below.node, Node::Untracked))
-                .map(|(name, field, below)| (field_step(name), (field, below)))
-                .collect(),
-            Value::Array(items) => items
-                .iter()
-                .map(|item| (self.step(item), (item, self.item())))
-                .collect(),
-            _ => BTreeMap::new(),
-        }
+    /// True for a field that managers can own.
+    pub(super) fn is_tracked(self, value: &Value) -> bool {
+        self.is_stated(value) && !matches!(self.node, Node::Untracked)
     }
 
     fn below(self, node: Node<'a>) -> Self {
@@ -191,6 +184,15 @@ impl<'a> Node<'a> {
 
 pub(super) fn field_step(name: &str) -> String {
     ["f:", name].concat()
+}
+
+fn keys_step<'a>(keys: impl Iterator<Item = (&'a str, &'a Value)>) -> String {
+    let mut sorted = BTreeMap::new();
+    sorted.extend(keys);
+    let mut step = Vec::with_capacity(48);
+    step.extend(b"k:");
+    serde_json::to_writer(&mut step, &sorted).expect("values are JSON");
+    String::from_utf8(step).expect("JSON is UTF-8")
 }
 
 fn list_type(schema: &Value) -> &str {

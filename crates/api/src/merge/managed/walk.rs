@@ -1,6 +1,6 @@
 //! Walks documents along their topology: compares, merges and prunes them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use serde_json::{Map, Value};
 
@@ -38,17 +38,36 @@ fn changed_part(
         return FieldSet::new(true, []);
     }
     let old = old.filter(|old| at.is_granular(old));
-    let before = old.map_or_default(|old| at.parts(old));
-    let after = at.parts(new);
-    let counts = members == Members::All || is_item || (after.is_empty() && new.is_object());
-    let children = after.into_iter().map(|(step, (part, below))| {
-        let old = before.get(&step).map(|(part, _)| *part);
-        (
-            step.into(),
-            changed_part(old, part, below, members, new.is_array()),
-        )
-    });
+    let mut children = Vec::new();
+    let mut is_empty_mapping = new.is_object();
+    for (name, field) in new.as_object().into_iter().flatten() {
+        let below = at.field(name);
+        if below.is_tracked(field) {
+            is_empty_mapping = false;
+            let old = old
+                .and_then(|old| old.get(name))
+                .filter(|old| below.is_tracked(old));
+            let changes = changed_part(old, field, below, members, false);
+            if !changes.is_empty() {
+                children.push((field_step(name).into(), changes));
+            }
+        }
+    }
+    if new.is_array() {
+        let before = old.map_or_default(|old| by_step(old, at));
+        children.extend(by_step(new, at).into_iter().map(|(step, item)| {
+            let changes = changed_part(before.get(&step).copied(), item, at.item(), members, true);
+            (step.into(), changes)
+        }));
+    }
+    let counts = members == Members::All || is_item || is_empty_mapping;
     FieldSet::new(old.is_none() && counts && at.can_be_owned(), children)
+}
+
+/// The items of a list; of two with one step, the last.
+fn by_step<'a>(list: &'a Value, at: Topology<'_>) -> BTreeMap<String, &'a Value> {
+    let items = list.as_array().into_iter().flatten();
+    items.map(|item| (at.step(item), item)).collect()
 }
 
 /// Lays `stated` over `live`.
@@ -63,7 +82,7 @@ pub(super) fn merged(
 ) -> Result<Value, FieldError> {
     let switches = at.is_union() && !stated["type"].is_null() && stated["type"] != live["type"];
     match (live, stated) {
-        _ if !at.is_granular(stated) => Ok(stated.clone()),
+        (live, _) if !at.is_granular(stated) => Ok(if live == *stated { live } else { stated.clone() }),
         (Value::Object(live), Value::Object(stated)) if !switches => merged_fields(live, stated, at, path),
         (_, Value::Object(stated)) => merged_fields(Map::new(), stated, at, path),
         (Value::Array(live), Value::Array(stated)) => merged_items(live, stated, at, path),
@@ -80,9 +99,13 @@ fn merged_fields(
 ) -> Result<Value, FieldError> {
     for (name, field) in stated {
         let below = at.field(name);
-        if below.is_stated(field) {
-            let slot = live.entry(name).or_insert(Value::Null);
-            *slot = merged(slot.take(), field, below, &path.field(name))?;
+        if !below.is_stated(field) {
+            continue;
+        }
+        let path = path.field(name);
+        match live.get_mut(name) {
+            Some(slot) => *slot = merged(slot.take(), field, below, &path)?,
+            None => drop(live.insert(name.clone(), merged(Value::Null, field, below, &path)?)),
         }
     }
     Ok(live.into())
@@ -96,22 +119,19 @@ fn merged_items(
     at: Topology<'_>,
     path: &Path<'_>,
 ) -> Result<Value, FieldError> {
-    let steps = unique_steps(stated, at, path)?;
+    let indices = unique_steps(stated, at, path)?;
     let mut positions = Vec::new();
-    let mut shared = BTreeMap::new();
+    let mut counterparts = vec![None; stated.len()];
     for item in live {
-        let step = at.step(&item);
-        if !steps.contains(&step) {
-            positions.push(Some(item));
-        } else if shared.insert(step, item).is_none() {
-            positions.push(None);
+        match indices.get(&at.step(&item)) {
+            None => positions.push(Some(item)),
+            Some(&index) => positions.extend(counterparts[index].replace(item).is_none().then_some(None)),
         }
     }
     let mut positions = positions.into_iter();
     let mut items = Vec::new();
     let mut pending = Vec::new();
-    for (index, item) in stated.iter().enumerate() {
-        let before = shared.remove(&at.step(item));
+    for (index, (item, before)) in stated.iter().zip(counterparts).enumerate() {
         let has_position = before.is_some();
         pending.push(merged(
             before.unwrap_or_default(),
@@ -128,10 +148,16 @@ fn merged_items(
     Ok(items.into())
 }
 
-fn unique_steps(items: &[Value], at: Topology<'_>, path: &Path<'_>) -> Result<BTreeSet<String>, FieldError> {
-    let mut steps = BTreeSet::new();
+/// The index of the item at each step.
+fn unique_steps(
+    items: &[Value],
+    at: Topology<'_>,
+    path: &Path<'_>,
+) -> Result<BTreeMap<String, usize>, FieldError> {
+    let mut steps = BTreeMap::new();
     for (index, item) in items.iter().enumerate() {
-        if let Some(step) = steps.replace(at.step(item)) {
+        if steps.insert(at.step(item), index).is_some() {
+            let step = at.step(item);
             let key = step.split_once(':').unwrap_or_default().1;
             let message = format!("repeats the key {key}; server-side apply needs each key once");
             return Err(FieldError::new(
