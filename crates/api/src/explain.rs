@@ -145,7 +145,7 @@ fn aliases(path: &str) -> impl Iterator<Item = &str> {
 
 fn custom_fields(catalog: &Catalog, kind: Kind) -> Option<Struct> {
     let version = catalog.definition(kind)?.version(kind.version())?;
-    let mut root = Schema::root(version.schema()).to_struct();
+    let mut root = Schema::root(&version.schema_once()).to_struct();
     root.fields.extend(schema::of(kind).fields.clone());
     Some(root)
 }

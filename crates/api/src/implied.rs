@@ -81,8 +81,8 @@ impl PodSpec {
 
     fn containers_mut(&mut self) -> impl Iterator<Item = &mut Container> {
         [
-            &mut self.init_containers,
-            &mut self.containers,
+            &mut *self.init_containers,
+            &mut *self.containers,
             &mut self.ephemeral_containers,
         ]
         .into_iter()

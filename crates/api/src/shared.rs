@@ -15,18 +15,13 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 pub struct Shared<T>(Arc<T>);
 
 impl<T> Shared<T> {
-    /// The value, if no clone shares it.
-    pub fn get_mut(&mut self) -> Option<&mut T> {
-        Arc::get_mut(&mut self.0)
+    pub(crate) fn allocation(&mut self) -> &mut Arc<T> {
+        &mut self.0
     }
-}
 
-impl<T: Eq> Shared<T> {
-    /// Gives up this allocation for that of the other, if the values are equal.
-    pub fn share_with(&mut self, other: &Self) {
-        if self == other {
-            self.0 = Arc::clone(&other.0);
-        }
+    /// True if a table of [`Parts`](crate::Parts) offers this allocation.
+    pub(crate) fn is_interned(&self) -> bool {
+        Arc::weak_count(&self.0) > 0
     }
 }
 
@@ -45,6 +40,12 @@ impl<'a, T: Clone> IntoIterator for &'a mut Shared<Vec<T>> {
 
     fn into_iter(self) -> Self::IntoIter {
         self.iter_mut()
+    }
+}
+
+impl<T> FromIterator<T> for Shared<Vec<T>> {
+    fn from_iter<I: IntoIterator<Item = T>>(items: I) -> Self {
+        Vec::from_iter(items).into()
     }
 }
 

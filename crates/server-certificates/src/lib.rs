@@ -19,10 +19,8 @@ pub use error::Error;
 pub use key::PrivateKey;
 pub use request::csr;
 
-use std::collections::BTreeMap;
-
 use base64::{Engine, prelude::BASE64_STANDARD};
-use skep_api::Secret;
+use skep_api::{Secret, StringMap};
 
 /// The entry of a secret with the certificate, followed by those of the CAs between it and the root.
 pub const CERTIFICATE: &str = "tls.crt";
@@ -44,7 +42,7 @@ pub struct Issued {
 
 impl Issued {
     /// The entries of the secret that holds it, with the private key in PEM.
-    pub fn entries(&self, key: &str) -> BTreeMap<String, String> {
+    pub fn entries(&self, key: &str) -> StringMap {
         let own = [(CERTIFICATE, self.chain.as_str()), (KEY, key)];
         let ca = self.ca.as_deref().map(|ca| (CA, ca));
         let encoded = own.into_iter().chain(ca);

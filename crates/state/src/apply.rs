@@ -6,7 +6,7 @@ use skep_api::{Kind, Object, ObjectKey, Time};
 
 use crate::{
     Applied, Change, Effect, Entry, Outcome, Refusal, State, StateEvent, Verb,
-    compact::trimmed,
+    compact::trim,
     copies::{Copies, nothing_before},
     requests::{CachedResult, OutcomeSummary},
     rules::{self, Step},
@@ -52,7 +52,7 @@ impl State {
         let changes = entry.changes.into_iter();
         let outcomes: Vec<_> = changes
             .map(|change| {
-                let (change, is_copy) = copies.unfold(change)?;
+                let (change, is_copy) = copies.unfold(change, &self.parts)?;
                 self.apply_change(change, is_copy, entry.now)
             })
             .collect();
@@ -97,7 +97,7 @@ impl State {
     }
 
     fn apply_change(&mut self, change: Change, is_copy: bool, now: Time) -> Outcome {
-        let change = match change.verb {
+        let mut change = match change.verb {
             Verb::All(changes) => return self.apply_all(changes, now),
             Verb::Raise(format) => return self.raise(format),
             Verb::By(author, change) => {
@@ -114,6 +114,7 @@ impl State {
         } else {
             added_weight(&change)
         };
+        trim(&mut change.verb);
         let step = self.decide(change, now, &mut budgets)?;
         for budget in budgets {
             self.put(budget, None);
@@ -149,7 +150,7 @@ impl State {
         let only_if = &change.only_if;
         match change.verb {
             Verb::Create(object) => {
-                let step = rules::create(self, trimmed(*object), only_if, now)?;
+                let step = rules::create(self, *object, only_if, now)?;
                 if let Step::Put(object) = &step {
                     self.check_quotas(object, None)?;
                     self.check_claims(object, None)?;
@@ -161,7 +162,7 @@ impl State {
             Verb::Update(mut object) => {
                 let current = rules::present(self, object.kind(), &object.key(), only_if)?;
                 rules::date_secret(self.format(), current, &mut object, now);
-                let step = rules::update(current, trimmed(*object), self.format())?;
+                let step = rules::update(current, *object, self.format())?;
                 if let Step::Put(object) = &step {
                     self.check_quotas(object, Some(current))?;
                     self.check_claims(object, Some(current))?;
@@ -170,7 +171,7 @@ impl State {
             }
             Verb::UpdateStatus(object) => {
                 let current = rules::present(self, object.kind(), &object.key(), only_if)?;
-                let step = rules::update_status(current, trimmed(*object))?;
+                let step = rules::update_status(current, *object)?;
                 if let Step::Put(object) = &step {
                     self.check_claims(object, Some(current))?;
                 }
@@ -201,7 +202,7 @@ impl State {
 
     /// `weight` is the memory that the change adds; `None` counts the whole object.
     fn put(&mut self, mut object: Object, weight: Option<u32>) -> Applied {
-        self.share_with_neighbour(&mut object);
+        self.parts.share(&mut object);
         let object = self.stamped(object);
         let (key, before) = self.tables.put(object.clone());
         self.define(&object);

@@ -6,7 +6,7 @@
 
 use skep_api::{Object, ObjectMeta, Pod};
 
-use crate::{Change, Precondition, Refusal, Verb};
+use crate::{Change, Precondition, Refusal, Verb, compact::SharedParts};
 
 /// Replaces pods that equal the one before them by [`Verb::CreateLike`].
 pub fn fold_copies(changes: Vec<Change>) -> Vec<Change> {
@@ -72,13 +72,15 @@ impl Copies {
     }
 
     /// The change with its pod in full, and whether it was a copy.
-    pub(crate) fn unfold(&mut self, change: Change) -> Result<(Change, bool), Refusal> {
+    pub(crate) fn unfold(&mut self, change: Change, parts: &SharedParts) -> Result<(Change, bool), Refusal> {
         match change.verb {
-            Verb::Create(object) => {
-                if let Object::Pod(pod) = &*object
-                    && self.any
-                {
-                    self.model = Some(Pod::clone(pod));
+            Verb::Create(mut object) => {
+                if self.any {
+                    // Once, and not for each copy.
+                    parts.share(&mut object);
+                    if let Object::Pod(pod) = &*object {
+                        self.model = Some(Pod::clone(pod));
+                    }
                 }
                 let verb = Verb::Create(object);
                 Ok((Change { verb, ..change }, false))

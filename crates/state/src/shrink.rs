@@ -15,6 +15,7 @@ impl State {
     pub fn shrink_history(&mut self, up_to: u64) {
         let weight = (self.len() as u64 * HISTORY_WEIGHT_PER_OBJECT).max(HISTORY_WEIGHT_MIN);
         self.history.trim(HISTORY_EVENTS_MAX, weight, up_to);
+        self.parts.sweep();
     }
 
     /// Serializes the remembered answers that no longer share their objects with the state; returns how many.

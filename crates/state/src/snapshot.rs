@@ -142,7 +142,7 @@ impl State {
 
     fn insert(&mut self, mut object: Object) {
         self.resolve_object(&mut object);
-        self.share_with_neighbour(&mut object);
+        self.parts.share(&mut object);
         let object = Arc::new(object);
         let (key, before) = self.tables.put(object.clone());
         self.define(&object);

@@ -12,6 +12,7 @@ use skep_api::{
 
 use crate::{
     Compacted, Format, StateEvent,
+    compact::SharedParts,
     history::History,
     indexes::{Indexes, Quotas},
     requests::Requests,
@@ -37,6 +38,7 @@ pub struct State {
     pub(crate) requests: Requests,
     pub(crate) senders: Senders,
     pub(crate) history: History,
+    pub(crate) parts: SharedParts,
 }
 
 skep_api::declare_send_sync!(State);

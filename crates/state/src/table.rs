@@ -82,18 +82,6 @@ impl Table {
         self.0.get(&SortKey::of(key)).map(|row| &row.object)
     }
 
-    /// The object that comes before this key, or else the one after it.
-    pub(crate) fn neighbour(&self, key: &ObjectKey) -> Option<&Arc<Object>> {
-        let sort_key = SortKey::of(key);
-        let before = self.0.range::<_, SortKey>(..&sort_key).next_back();
-        let after = || {
-            self.0
-                .range::<_, SortKey>((Bound::Excluded(&sort_key), Bound::Unbounded))
-                .next()
-        };
-        before.or_else(after).map(|(_, row)| &row.object)
-    }
-
     /// Inserts or replaces an object; returns the shared key and the previous object.
     pub(crate) fn put(&mut self, object: Arc<Object>) -> (Arc<ObjectKey>, Option<Arc<Object>>) {
         let key = object.key();

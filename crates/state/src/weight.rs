@@ -38,7 +38,7 @@ fn untyped_weight(object: &Object) -> usize {
         Object::Custom(custom) if custom.kind.is_custom() => custom.fields.values().map(tree_weight).sum(),
         Object::CustomResourceDefinition(resource) => {
             let versions = resource.spec.versions.iter();
-            versions.map(|version| tree_weight(version.schema())).sum()
+            versions.map(|version| tree_weight(&version.schema_once())).sum()
         }
         _ => 0,
     }

@@ -26,7 +26,7 @@ pub fn pod(name: &str) -> PodBuilder {
 /// The spec of a pod with one plain container, after admission.
 pub(crate) fn pod_spec() -> PodSpec {
     PodSpec {
-        containers: vec![container("main")],
+        containers: vec![container("main")].into(),
         ..PodSpec::default()
     }
 }

@@ -69,7 +69,7 @@ impl Node {
     }
 
     fn config_map(&mut self, name: &str, key: &str, value: &str) {
-        let data = BTreeMap::from([(key.to_owned(), value.to_owned())]);
+        let data = skep_api::StringMap::from([(key.to_owned(), value.to_owned())]);
         self.sources.config_maps.insert(
             name.to_owned(),
             Arc::new(ConfigMap {
@@ -80,7 +80,7 @@ impl Node {
     }
 
     fn secret(&mut self, name: &str, key: &str, base64: &str) {
-        let data = BTreeMap::from([(key.to_owned(), base64.to_owned())]);
+        let data = skep_api::StringMap::from([(key.to_owned(), base64.to_owned())]);
         self.sources.secrets.insert(
             name.to_owned(),
             Arc::new(Secret {

@@ -13,7 +13,7 @@ fn config_map(name: &str, bytes: usize) -> Object {
     let mut object = ConfigMap::default();
     object.metadata.name = name.to_owned();
     object.metadata.namespace = "default".to_owned();
-    object.data = BTreeMap::from([("text".to_owned(), "x".repeat(bytes))]);
+    object.data = [("text".to_owned(), "x".repeat(bytes))].into();
     object.into()
 }
 

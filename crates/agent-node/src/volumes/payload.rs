@@ -8,7 +8,7 @@ use std::{
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use skep_api::{
     ConfigMap, Container, DownwardApiVolumeFile, KeyToPath, Pod, Secret, ServiceAccountTokenProjection,
-    Volume, VolumeProjection,
+    StringMap, Volume, VolumeProjection,
 };
 
 use super::{VolumeError, ownership::fs_group};
@@ -251,7 +251,7 @@ fn secret_bytes(secret: &Secret) -> Result<BTreeMap<String, Vec<u8>>, VolumeErro
     decoded(&secret.data)
 }
 
-fn decoded(data: &BTreeMap<String, String>) -> Result<BTreeMap<String, Vec<u8>>, VolumeError> {
+fn decoded(data: &StringMap) -> Result<BTreeMap<String, Vec<u8>>, VolumeError> {
     let decode = |(key, text): (&String, &String)| {
         let bytes = STANDARD
             .decode(text)

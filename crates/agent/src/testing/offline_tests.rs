@@ -1,6 +1,6 @@
 //! Tests of a node without a connection to any server, and of its reconnection.
 
-use std::{collections::BTreeMap, os::unix::fs::PermissionsExt, path::Path, sync::Arc, time::Duration};
+use std::{os::unix::fs::PermissionsExt, path::Path, sync::Arc, time::Duration};
 
 use futures::StreamExt;
 use hyper_util::rt::TokioIo;
@@ -80,7 +80,7 @@ fn settings(text: &str) -> Object {
     settings.metadata.namespace = "default".to_owned();
     settings.metadata.uid = "uid-settings".to_owned();
     settings.metadata.resource_version = format!("{}", text.len());
-    settings.data = BTreeMap::from([("text".to_owned(), text.to_owned())]);
+    settings.data = [("text".to_owned(), text.to_owned())].into();
     settings.into()
 }
 

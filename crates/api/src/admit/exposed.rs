@@ -16,8 +16,8 @@ pub(super) fn warnings(object: &Object) -> Vec<String> {
 
 fn of_pod(spec: &PodSpec, path: &str) -> Vec<String> {
     let lists = [
-        ("initContainers", &spec.init_containers),
-        ("containers", &spec.containers),
+        ("initContainers", &*spec.init_containers),
+        ("containers", &*spec.containers),
         ("ephemeralContainers", &spec.ephemeral_containers),
     ];
     let containers = lists.into_iter().flat_map(|(field, containers)| {

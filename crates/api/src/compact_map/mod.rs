@@ -28,8 +28,8 @@ pub struct Entry<'a, V> {
     key: String,
 }
 
-#[derive(Clone)]
-enum Entries<V> {
+#[derive(Clone, Hash, PartialEq)]
+pub(crate) enum Entries<V> {
     /// Sorted by key, without duplicates.
     List(Vec<(String, V)>),
     Tree(BTreeMap<String, V>),
@@ -83,6 +83,10 @@ impl<V> CompactMap<V> {
     /// The values, ordered by key.
     pub fn values(&self) -> impl DoubleEndedIterator<Item = &V> + Clone {
         self.iter().map(|(_, value)| value)
+    }
+
+    pub(crate) fn allocation(&mut self) -> Option<&mut Arc<Entries<V>>> {
+        self.0.as_mut()
     }
 
     /// Removes all entries.
@@ -154,15 +158,6 @@ impl<V: Clone> CompactMap<V> {
     fn unshare_if_present(&mut self, key: &str) -> Option<&mut Entries<V>> {
         self.get(key)?;
         self.0.as_mut().map(Arc::make_mut)
-    }
-}
-
-impl StringMap {
-    /// Gives up this allocation for that of the other map, if the two are equal.
-    pub fn share_with(&mut self, other: &Self) {
-        if self == other {
-            self.clone_from(other);
-        }
     }
 }
 

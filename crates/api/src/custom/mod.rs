@@ -9,6 +9,7 @@ mod check;
 mod definition;
 mod formats;
 mod object;
+mod packed_schema;
 mod prune;
 mod schema;
 
@@ -17,6 +18,7 @@ pub use catalog::{Catalog, DEFINITIONS_MAX};
 pub(crate) use check::{check, pattern};
 pub use definition::{Definition, version_priority};
 pub use object::CustomObject;
+pub use packed_schema::PackedSchema;
 pub use prune::prune_embedded_metadata;
 pub(crate) use prune::{fill_defaults, prune};
 pub(crate) use schema::Schema;

@@ -1,17 +1,16 @@
 //! Normalizes the data of config maps and secrets.
 
-use std::collections::BTreeMap;
-
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 
-use crate::{OPAQUE_SECRET, Secret};
+use crate::{OPAQUE_SECRET, Secret, StringMap};
 
 /// Removes line breaks from base64: `base64 FILE` wraps at 76 columns, and a YAML block ends with one.
-pub(crate) fn join_lines(data: &mut BTreeMap<String, String>) {
+pub(crate) fn join_lines(data: &mut StringMap) {
     let is_end = |c: char| matches!(c, '\r' | '\n');
-    for text in data.values_mut().filter(|text| text.contains(is_end)) {
+    data.retain(|_, text| {
         text.retain(|c| !is_end(c));
-    }
+        true
+    });
 }
 
 pub(crate) fn secret(secret: &mut Secret) {

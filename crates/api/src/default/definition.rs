@@ -30,10 +30,11 @@ fn without_effect(resource: &CustomResourceDefinition) -> Vec<String> {
         )];
     }
     let mut warnings = Vec::new();
+    let schemas = Vec::from_iter(resource.served().map(|version| version.schema_once()));
     let mut found = Constraints::default();
-    resource
-        .served()
-        .for_each(|version| found.collect(Schema::root(version.schema())));
+    schemas
+        .iter()
+        .for_each(|schema| found.collect(Schema::root(schema)));
     let mut unusable = found
         .patterns
         .into_iter()

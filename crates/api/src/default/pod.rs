@@ -27,8 +27,8 @@ pub(crate) fn spec(spec: &mut PodSpec, path: &Path<'_>, warnings: &mut Vec<Strin
             .map(|obstacle| format!("{path}.{obstacle}; until then the pod waits")),
     );
     for (list, containers) in [
-        ("initContainers", &mut spec.init_containers),
-        ("containers", &mut spec.containers),
+        ("initContainers", &mut *spec.init_containers),
+        ("containers", &mut *spec.containers),
         ("ephemeralContainers", &mut spec.ephemeral_containers),
     ] {
         let path = path.field(list);

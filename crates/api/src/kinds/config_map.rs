@@ -1,10 +1,8 @@
 //! Config maps.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
 
-use crate::{ObjectMeta, is_default};
+use crate::{ObjectMeta, StringMap, is_default};
 
 /// Non-secret configuration for pods to read as variables or files.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -15,10 +13,10 @@ pub struct ConfigMap {
     pub metadata: ObjectMeta,
     /// Text by key.
     #[serde(skip_serializing_if = "is_default")]
-    pub data: BTreeMap<String, String>,
+    pub data: StringMap,
     /// Bytes by key, in base64; its keys and those of `data` must differ.
     #[serde(skip_serializing_if = "is_default")]
-    pub binary_data: BTreeMap<String, String>,
+    pub binary_data: StringMap,
     /// True where the data may never change again.
     #[serde(skip_serializing_if = "is_default")]
     pub immutable: Option<bool>,

@@ -1,9 +1,11 @@
 //! CustomResourceDefinitions.
 
+use std::borrow::Cow;
+
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::{Kind, ObjectMeta, Shared, Time, WebhookClientConfig, is_default};
+use crate::{Kind, ObjectMeta, Time, WebhookClientConfig, custom::PackedSchema, is_default};
 
 /// Adds a kind to the cluster. Its name is `PLURAL.GROUP`. Deleting it deletes all objects of the kind.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -111,7 +113,8 @@ pub struct CustomResourceDefinitionVersion {
 pub struct CustomResourceValidation {
     /// A structural OpenAPI v3 schema: every field has a type.
     #[serde(rename = "openAPIV3Schema", skip_serializing_if = "is_default")]
-    pub open_api_v3_schema: Shared<Value>,
+    #[cfg_attr(test, schemars(with = "Value"))]
+    pub open_api_v3_schema: PackedSchema,
 }
 
 /// The subresources of a version.
@@ -267,9 +270,14 @@ impl CustomResourceDefinition {
 }
 
 impl CustomResourceDefinitionVersion {
-    /// The OpenAPI v3 schema, as written.
+    /// The OpenAPI v3 schema, as written, for reading and writing objects. It stays decoded from now on.
     pub fn schema(&self) -> &Value {
-        &self.schema.open_api_v3_schema
+        self.schema.open_api_v3_schema.kept()
+    }
+
+    /// As [`Self::schema`], for work that visits kinds without objects too: the schema does not stay decoded.
+    pub fn schema_once(&self) -> Cow<'_, Value> {
+        self.schema.open_api_v3_schema.once()
     }
 
     /// True if the version has the status subresource.

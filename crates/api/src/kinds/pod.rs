@@ -40,12 +40,12 @@ pub struct PodTemplateSpec {
 #[serde(default, rename_all = "camelCase")]
 pub struct PodSpec {
     /// Init containers: they run one after the other, each to completion, before the other containers start.
-    #[serde(skip_serializing_if = "is_default")]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "name")))]
-    pub init_containers: Vec<Container>,
+    pub init_containers: Shared<Vec<Container>>,
     /// The containers; at least one.
     #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "name")))]
-    pub containers: Vec<Container>,
+    pub containers: Shared<Vec<Container>>,
     /// Containers added to the running pod by `skep debug`. They are never restarted, changed or removed.
     #[serde(skip_serializing_if = "is_default")]
     #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "name")))]
@@ -54,7 +54,7 @@ pub struct PodSpec {
     #[serde(skip_serializing_if = "is_default")]
     pub readiness_gates: Vec<PodReadinessGate>,
     /// Volumes that the containers can mount.
-    #[serde(skip_serializing_if = "is_default")]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     #[cfg_attr(test, schemars(extend("x-kubernetes-patch-merge-key" = "name")))]
     #[cfg_attr(test, schemars(extend("x-kubernetes-patch-strategy" = "retainKeys")))]
     pub volumes: Shared<Vec<Volume>>,
@@ -78,7 +78,7 @@ pub struct PodSpec {
     #[serde(skip_serializing_if = "is_default")]
     pub node_name: String,
     /// Taints that the pod tolerates.
-    #[serde(skip_serializing_if = "is_default")]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub tolerations: Shared<Vec<Toleration>>,
     /// Attracts the pod to nodes and other pods, or keeps it away from them.
     #[serde(skip_serializing_if = "is_default")]
@@ -179,8 +179,8 @@ impl PodSpec {
 impl Default for PodSpec {
     fn default() -> Self {
         Self {
-            init_containers: Vec::new(),
-            containers: Vec::new(),
+            init_containers: Shared::default(),
+            containers: Shared::default(),
             ephemeral_containers: Vec::new(),
             readiness_gates: Vec::new(),
             volumes: Shared::default(),

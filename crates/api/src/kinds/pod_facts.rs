@@ -264,8 +264,8 @@ mod tests {
 
     fn pod(init_containers: Vec<Container>, containers: Vec<Container>) -> PodSpec {
         PodSpec {
-            init_containers,
-            containers,
+            init_containers: init_containers.into(),
+            containers: containers.into(),
             ..PodSpec::default()
         }
     }

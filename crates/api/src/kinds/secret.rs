@@ -1,11 +1,9 @@
 //! Secrets.
 
-use std::collections::BTreeMap;
-
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde::{Deserialize, Serialize};
 
-use crate::{ObjectMeta, is_default};
+use crate::{ObjectMeta, StringMap, is_default};
 
 /// Type of secrets that state none.
 pub const OPAQUE_SECRET: &str = "Opaque";
@@ -22,10 +20,10 @@ pub struct Secret {
     pub metadata: ObjectMeta,
     /// Bytes by key, in base64.
     #[serde(skip_serializing_if = "is_default")]
-    pub data: BTreeMap<String, String>,
+    pub data: StringMap,
     /// Text by key, written to `data` when the secret is stored; never read back.
     #[serde(skip_serializing_if = "is_default")]
-    pub string_data: BTreeMap<String, String>,
+    pub string_data: StringMap,
     /// The type of the data: `Opaque`, `kubernetes.io/dockerconfigjson`, …
     #[serde(skip_serializing_if = "is_default", rename = "type")]
     pub r#type: String,

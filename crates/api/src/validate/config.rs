@@ -71,7 +71,7 @@ pub(crate) fn secret(secret: &Secret, root: &Path<'_>, errors: &mut Errors) {
         .iter()
         .filter(|(name, _)| *name == secret.r#type)
         .flat_map(|(_, keys)| *keys);
-    for key in needed.filter(|key| !secret.data.contains_key(**key)) {
+    for key in needed.filter(|key| !secret.data.contains_key(key)) {
         errors.required(
             &data.key(key),
             format!("is missing; secrets of type {} need it", secret.r#type),

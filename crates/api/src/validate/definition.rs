@@ -193,7 +193,8 @@ fn versions(versions: &[Version], path: &Path<'_>, errors: &mut Errors) {
 
 fn version(version: &Version, path: &Path<'_>, errors: &mut Errors) {
     label(&version.name, &path.field("name"), errors);
-    let schema = Schema::root(version.schema());
+    let schema = version.schema_once();
+    let schema = Schema::root(&schema);
     structural::check(schema, &path.field("schema").field("openAPIV3Schema"), errors);
     let warning = &version.deprecation_warning;
     if warning.len() > 256 || warning.contains(char::is_control) {

@@ -20,8 +20,9 @@ pub(super) fn faults(definition: &CustomResourceDefinition) -> Vec<Fault> {
     for (index, version) in definition.spec.versions.iter().enumerate() {
         let path = format!("spec.versions[{index}].schema.openAPIV3Schema");
         let mut walk = Walk::default();
+        let schema = version.schema_once();
         let root = Node {
-            schema: version.schema(),
+            schema: &schema,
             is_root: true,
             occurrences: Some(1),
             has_old_value: true,

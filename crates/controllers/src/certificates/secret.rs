@@ -1,11 +1,9 @@
 //! The secrets of Certificates: whose they are, and what they look like.
 
-use std::collections::BTreeMap;
-
 use skep_admission::certificates::CERTIFICATE_NAME;
 use skep_api::marks::{ISSUED_FOR, SECRET_TEMPLATE};
 use skep_api::{
-    Certificate, CertificatePrivateKey, CertificateSecretTemplate, ObjectKey, ObjectMeta, Secret,
+    Certificate, CertificatePrivateKey, CertificateSecretTemplate, ObjectKey, ObjectMeta, Secret, StringMap,
     hash::{fnv, word},
 };
 use skep_state::State;
@@ -18,7 +16,7 @@ const ISSUER_KIND: &str = "cert-manager.io/issuer-kind";
 const ISSUER_GROUP: &str = "cert-manager.io/issuer-group";
 
 /// The secret with these entries: a new one, or the present one with what it has besides.
-pub fn filled(certificate: &Certificate, present: Option<&Secret>, data: BTreeMap<String, String>) -> Secret {
+pub fn filled(certificate: &Certificate, present: Option<&Secret>, data: StringMap) -> Secret {
     let mut secret = present.cloned().unwrap_or_else(|| Secret {
         metadata: ObjectMeta {
             name: certificate.spec.secret_name.clone(),

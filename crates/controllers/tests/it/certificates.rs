@@ -1,6 +1,6 @@
 //! Certificates: their next step, their status, and the certificates that Ingresses request.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::time::Duration;
 
 use expect_test::{Expect, expect};
 use skep_api::{
@@ -70,7 +70,11 @@ fn content(now: Time) -> Content {
 /// Puts what an issuer has made into the secret, as the leader does.
 fn issue(sim: &mut Sim, content: &Content) {
     let certificate = sim.get::<Certificate>("web");
-    let secret = filled(&certificate, sim.find("web-tls").as_ref(), BTreeMap::new());
+    let secret = filled(
+        &certificate,
+        sim.find("web-tls").as_ref(),
+        skep_api::StringMap::new(),
+    );
     match sim.find::<Secret>("web-tls") {
         Some(_) => sim.edit::<Secret>("web-tls", |present| *present = secret),
         None => sim.create(secret),

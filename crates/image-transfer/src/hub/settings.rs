@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use skep_api::names;
+use skep_api::{StringMap, names};
 use skep_image_registry::{Error, Result};
 use skep_proto::ImageSettings;
 
@@ -25,7 +25,7 @@ pub struct Settings {
 
 impl Settings {
     /// Unreadable numbers count as absent; any `offline` but `false` counts as true.
-    pub fn from_data(data: &BTreeMap<String, String>) -> Self {
+    pub fn from_data(data: &StringMap) -> Self {
         let limit = |(key, value): (&String, &String)| {
             let zone = match key.strip_prefix(LIMIT_KEY)? {
                 "" => ALL_ZONES,
@@ -44,7 +44,7 @@ impl Settings {
     }
 
     /// The inverse of [`Settings::from_data`].
-    pub fn to_data(&self) -> BTreeMap<String, String> {
+    pub fn to_data(&self) -> StringMap {
         let limits = self.limits.iter().map(|(zone, rate)| match zone.as_str() {
             ALL_ZONES => (LIMIT_KEY.to_owned(), rate.to_string()),
             zone => (format!("{LIMIT_KEY}.{zone}"), rate.to_string()),

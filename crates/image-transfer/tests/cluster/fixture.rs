@@ -40,7 +40,7 @@ pub(crate) struct State {
     /// The link fails once, after this many bytes.
     pub cut_after: Option<usize>,
     catalog: Vec<ImageEntry>,
-    settings: BTreeMap<String, String>,
+    settings: skep_api::StringMap,
 }
 
 #[derive(Default)]

@@ -14,8 +14,16 @@ use skep_sys::Locked;
 
 #[derive(Clone)]
 pub(super) struct Cached {
-    pub(super) body: Bytes,
+    /// LZ4: the documents repeat all schemas of the definitions.
+    compressed: Bytes,
     pub(super) etag: String,
+}
+
+impl Cached {
+    pub(super) fn body(&self) -> Bytes {
+        let body = lz4_flex::block::decompress_size_prepended(&self.compressed);
+        body.expect("it was compressed here").into()
+    }
 }
 
 struct Cache {
@@ -48,13 +56,14 @@ pub(super) fn get(
     if let Some(cached) = cache.documents.get(&key) {
         return Some(cached.clone());
     }
-    let body = Bytes::from(build()?.into_boxed_slice());
+    let body = build()?;
+    let compressed = Bytes::copy_from_slice(&lz4_flex::block::compress_prepend_size(&body));
     let etag = format!("\"{}\"", URL_SAFE_NO_PAD.encode(Sha256::digest(&body)));
     Some(
         cache
             .documents
             .entry(key)
-            .or_insert(Cached { body, etag })
+            .or_insert(Cached { compressed, etag })
             .clone(),
     )
 }

@@ -104,7 +104,7 @@ impl Definitions {
             .stored_kind()
             .and_then(|kind| state.catalog().definition(kind));
         if let Some(version) = definition.and_then(|definition| definition.version(&resource.version)) {
-            return custom::publish(version.schema(), self.version, &self.metadata);
+            return custom::publish(&version.schema_once(), self.version, &self.metadata);
         }
         match (resource.source, message) {
             (Source::Stored(kind), _) if resource.conversion().is_none() => {

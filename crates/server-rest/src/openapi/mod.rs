@@ -67,7 +67,7 @@ pub fn serve(state: &State, uri: &Uri, headers: &HeaderMap) -> Response<Bytes> {
     {
         response.status(StatusCode::NOT_MODIFIED).body(Bytes::new())
     } else {
-        response.header(CONTENT_TYPE, media_type).body(cached.body)
+        response.header(CONTENT_TYPE, media_type).body(cached.body())
     };
     response.expect("the headers are ASCII")
 }

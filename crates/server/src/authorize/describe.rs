@@ -19,10 +19,8 @@ pub(crate) fn restricted_description(state: &State, caller: &Caller, object: &Ob
         .annotations
         .remove("kubectl.kubernetes.io/last-applied-configuration");
     if let Object::Secret(secret) = &mut object {
-        secret
-            .data
-            .values_mut()
-            .for_each(|value| "REDACTED".clone_into(value));
+        let keys = secret.data.keys();
+        secret.data = keys.map(|key| (key.clone(), "REDACTED".to_owned())).collect();
     }
     let mut document = object.to_value();
     if let Some(metadata) = document["metadata"].as_object_mut() {

@@ -139,8 +139,8 @@ async fn check(
 /// Each image once, with the first field that names it.
 fn new_images<'a>(spec: &'a PodSpec, unchanged: Option<&Object>) -> Vec<(String, &'a str)> {
     let lists = [
-        ("initContainers", &spec.init_containers),
-        ("containers", &spec.containers),
+        ("initContainers", &*spec.init_containers),
+        ("containers", &*spec.containers),
         ("ephemeralContainers", &spec.ephemeral_containers),
     ];
     let mut images = Vec::new();

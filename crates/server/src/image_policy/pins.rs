@@ -37,8 +37,8 @@ pub(super) fn apply(pins: &Pins, live: Option<&Object>, new: &mut Object) {
     }
     let Some(spec) = new.pod_spec_mut() else { return };
     let lists = [
-        &mut spec.init_containers,
-        &mut spec.containers,
+        &mut *spec.init_containers,
+        &mut *spec.containers,
         &mut spec.ephemeral_containers,
     ];
     for container in lists.into_iter().flatten() {

@@ -422,7 +422,7 @@ mod tests {
             .into_iter()
             .map(|one| convert::from_struct(one).unwrap());
         let keys = objects.flat_map(|object| match object {
-            Object::Secret(secret) => secret.data.into_keys().collect(),
+            Object::Secret(secret) => secret.data.keys().cloned().collect(),
             _ => Vec::new(),
         });
         assert_eq!(Vec::from_iter(keys), ["ann", "auth"]);

@@ -1,6 +1,6 @@
 //! Keeps the condition `Available` of APIServices, and the config map by which their servers recognize the front proxy.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use serde_json::json;
 use skep_api::{
@@ -200,8 +200,9 @@ pub(super) fn authentication(state: &State, ca_bundle: &str) -> Option<Change> {
         ("group-headers", GROUP_HEADER),
         ("extra-headers-prefix", EXTRA_HEADERS),
     ];
-    let mut data =
-        BTreeMap::from(lists.map(|(key, one)| (format!("requestheader-{key}"), json!([one]).to_string())));
+    let mut data = skep_api::StringMap::from(
+        lists.map(|(key, one)| (format!("requestheader-{key}"), json!([one]).to_string())),
+    );
     data.extend(
         ["client-ca-file", "requestheader-client-ca-file"].map(|key| (key.to_owned(), ca_bundle.to_owned())),
     );

@@ -1,8 +1,8 @@
 //! Keeps the objects that programs in pods look up by name, and in each namespace the config map with the cluster's CAs.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
-use skep_api::{ConfigMap, Kind, Namespace, ObjectKey, well_known::ROOT_CA};
+use skep_api::{ConfigMap, Kind, Namespace, ObjectKey, StringMap, well_known::ROOT_CA};
 use skep_controllers::ServiceRanges;
 use skep_state::{Change, State};
 
@@ -60,7 +60,7 @@ fn changes(state: &State, ranges: &ServiceRanges, ca_bundle: &str) -> Vec<Change
     if state.format() < Kind::ServiceAccount.since() {
         return Vec::new();
     }
-    let data = BTreeMap::from([("ca.crt".to_owned(), ca_bundle.to_owned())]);
+    let data = StringMap::from([("ca.crt".to_owned(), ca_bundle.to_owned())]);
     let namespaces = state
         .list::<Namespace>(None)
         .filter(|namespace| !namespace.metadata.is_deleting());
@@ -68,7 +68,7 @@ fn changes(state: &State, ranges: &ServiceRanges, ca_bundle: &str) -> Vec<Change
     maps.chain(standard_objects::changes(state, ranges)).collect()
 }
 
-fn root_ca(state: &State, namespace: &str, data: &BTreeMap<String, String>) -> Option<Change> {
+fn root_ca(state: &State, namespace: &str, data: &StringMap) -> Option<Change> {
     let existing = state.get::<ConfigMap>(&ObjectKey::new(namespace, ROOT_CA));
     if existing.is_some_and(|map| map.data == *data) {
         return None;

@@ -49,7 +49,10 @@ pub(crate) fn bind(state: &State, current: &Arc<Object>, node: &str, now: Time) 
         .find(|condition| condition.r#type == scheduled.r#type)
     {
         Some(condition) => *condition = scheduled,
-        None => pod.status.conditions.insert(0, scheduled),
+        None => {
+            pod.status.conditions.reserve_exact(1);
+            pod.status.conditions.insert(0, scheduled);
+        }
     }
     Ok(Step::Put(object))
 }

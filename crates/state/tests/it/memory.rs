@@ -69,15 +69,33 @@ fn a_reported_status_has_no_spare_capacity() {
 }
 
 #[test]
-fn neighbours_share_their_managed_fields_only_if_these_are_equal() {
+fn equal_parts_are_shared_whatever_lies_between_their_objects() {
     let mut state = state();
-    for (name, field) in [("a", "spec"), ("b", "spec"), ("c", "status")] {
+    for (name, field) in [("a", "spec"), ("b", "status"), ("c", "spec")] {
         replicate(&mut state, Verb::Create, document("ReplicaSet", name, field));
     }
-    let [a, b, c] = ["a", "b", "c"].map(|name| {
-        let stored = object(&state, Kind::ReplicaSet, name);
-        stored.meta().managed_fields[0].fields_v1.clone()
-    });
-    assert!(ptr::eq(&raw const *a, &raw const *b));
-    assert_eq!(c.paths(), [".status"]);
+    let [a, b, c] = ["a", "b", "c"].map(|name| object(&state, Kind::ReplicaSet, name));
+    let fields = |object: &Object| object.meta().managed_fields[0].fields_v1.clone();
+    assert!(ptr::eq(&raw const *fields(&a), &raw const *fields(&c)));
+    assert_eq!(fields(&b).paths(), [".status"]);
+    let containers = |object: &Object| object.pod_spec().unwrap().0.containers.as_ptr();
+    assert_eq!([containers(&a), containers(&b)], [containers(&c); 2]);
+}
+
+#[test]
+fn each_object_keeps_its_spelling_of_an_amount() {
+    let mut state = state();
+    for (name, amount) in [("a", "1Gi"), ("b", "1073741824")] {
+        let mut pod = document("Pod", "a", "spec");
+        (pod["metadata"]["name"], pod["metadata"]["uid"]) = (name.into(), name.into());
+        pod["spec"]["containers"][0]["resources"] = json!({"limits": {"memory": amount}});
+        pod["spec"]["volumes"] = json!([{"name": "tmp", "emptyDir": {"sizeLimit": amount}}]);
+        replicate(&mut state, Verb::Create, pod.clone());
+        let stored = object(&state, Kind::Pod, name).to_value();
+        assert_eq!(
+            stored["spec"]["containers"][0]["resources"]["limits"]["memory"],
+            amount
+        );
+        assert_eq!(stored["spec"]["volumes"], pod["spec"]["volumes"]);
+    }
 }

@@ -8,11 +8,11 @@ use std::sync::{Arc, LazyLock};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::Definition;
+use super::{Definition, PackedSchema};
 use crate::{
     CustomResourceColumnDefinition, CustomResourceDefinition, CustomResourceDefinitionNames,
     CustomResourceDefinitionSpec, CustomResourceDefinitionVersion, CustomResourceSubresources,
-    CustomResourceValidation, ObjectMeta, ResourceScope, Shared, yaml,
+    CustomResourceValidation, ObjectMeta, ResourceScope, yaml,
 };
 
 /// The first format with the kinds of the Gateway API.
@@ -102,7 +102,7 @@ impl Entry {
         if has_status {
             schema["properties"]["status"] = self.status;
         }
-        let open_api_v3_schema = Shared::from(schema);
+        let open_api_v3_schema = PackedSchema::from(schema);
         let version = |(index, name)| CustomResourceDefinitionVersion {
             name,
             served: true,

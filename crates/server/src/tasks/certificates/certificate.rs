@@ -1,10 +1,10 @@
 //! Reconciles a Certificate: checks its secret, and issues a certificate if one is due.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
 use skep_api::{
     Certificate, CertificateSpec, CertificateStatus, Counterpart, ObjectKey, PrivateKeyAlgorithm, Secret,
-    Time,
+    StringMap, Time,
 };
 use skep_controllers::{
     EventNote,
@@ -233,7 +233,7 @@ async fn make(
     certificate: &Certificate,
     issuer: AnyIssuer<'_>,
     found: Option<&ExistingSecret<'_>>,
-) -> Result<Option<(BTreeMap<String, String>, Content)>, String> {
+) -> Result<Option<(StringMap, Content)>, String> {
     let spec = &certificate.spec;
     let text = |error: skep_server_certificates::Error| error.to_string();
     let (key, issued) = if issuer.spec().acme.is_some() {
@@ -284,11 +284,7 @@ async fn next_key(spec: &CertificateSpec, found: Option<&ExistingSecret<'_>>) ->
 }
 
 /// Puts the entries into the Certificate's secret.
-async fn store(
-    streams: &Arc<Streams>,
-    certificate: &Certificate,
-    entries: BTreeMap<String, String>,
-) -> Result<(), String> {
+async fn store(streams: &Arc<Streams>, certificate: &Certificate, entries: StringMap) -> Result<(), String> {
     let key = ObjectKey::new(&certificate.metadata.namespace, &certificate.spec.secret_name);
     let message_of = |failure: Failure| Status::from(failure).message().to_owned();
     for _ in 0..ATTEMPTS {

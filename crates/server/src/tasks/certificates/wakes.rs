@@ -5,7 +5,9 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use skep_api::{Certificate, ClusterIssuer, Counterpart, Issuer, Kind, Object, ObjectKey, Resource};
+use skep_api::{
+    Certificate, ClusterIssuer, Counterpart, Issuer, Kind, Object, ObjectKey, Resource, StringMap,
+};
 use skep_controllers::certificates::AnyIssuer;
 use skep_net_gateway::GatewayKind;
 use skep_state::{Handover, State, StateEvent};
@@ -170,7 +172,7 @@ fn concerns_cert_manager(event: &StateEvent) -> bool {
     Handover::concerns(event) && !is_other_definition
 }
 
-fn data(object: Option<&Object>) -> Option<&BTreeMap<String, String>> {
+fn data(object: Option<&Object>) -> Option<&StringMap> {
     match object? {
         Object::Secret(secret) => Some(&secret.data),
         _ => None,
