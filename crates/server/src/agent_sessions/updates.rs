@@ -58,7 +58,10 @@ pub(super) async fn send_updates(
                 send(down, Message::Welcome((*welcome).clone())).await?;
             }
             message = next(&mut network) => send(down, message).await?,
-            Ok(messages) = acks.due() => send(down, Message::Ack(Ack { messages })).await?,
+            Ok(messages) = acks.due() => {
+                assignments.refresh(&sessions.replica.view());
+                send(down, Message::Ack(Ack { messages })).await?;
+            }
         }
     }
 }

@@ -86,6 +86,19 @@ impl Assignments {
         has_changed.then_some(message)
     }
 
+    /// Lets go of the versions in which pods were sent, once the state has the same pods with a newer status.
+    pub(crate) fn refresh(&mut self, state: &State) {
+        for ((kind, key), sent) in self.sent.iter_mut().flatten() {
+            if Pod::from_object(sent).is_some_and(|pod| !pod.is_ready())
+                && let Some(present) = state.object(*kind, key)
+                && !Arc::ptr_eq(sent, present)
+                && !differs(sent, present)
+            {
+                *sent = present.clone();
+            }
+        }
+    }
+
     /// The config maps and secrets that the node's pods refer to, if they have changed since the last call.
     pub(crate) fn take_named(&mut self) -> Option<BTreeSet<Name>> {
         std::mem::take(&mut self.named_anew).then(|| self.named.keys().cloned().collect())

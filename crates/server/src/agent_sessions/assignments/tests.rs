@@ -63,6 +63,33 @@ fn summary(message: Option<skep_proto::Assignments>) -> String {
 }
 
 #[test]
+fn a_refresh_frees_an_old_status_and_loses_no_other_change() {
+    let mut state = state();
+    let key = ObjectKey::new("default", "web-a");
+    let mut assignments = Assignments::new("a");
+    assignments.next(&state, Dirty::All);
+    let sent =
+        |assignments: &Assignments| assignments.sent.as_ref().unwrap()[&(Kind::Pod, key.clone())].clone();
+    let mut changed = state.get::<Pod>(&key).unwrap().clone();
+    changed.status.message = "starting".to_owned();
+    apply(&mut state, Change::update_status(changed));
+    assignments.refresh(&state);
+    assert!(Arc::ptr_eq(
+        &sent(&assignments),
+        state.object(Kind::Pod, &key).unwrap()
+    ));
+
+    let mut changed = state.get::<Pod>(&key).unwrap().clone();
+    changed
+        .metadata
+        .labels
+        .insert("tier".to_owned(), "web".to_owned());
+    apply(&mut state, Change::update(changed));
+    assignments.refresh(&state);
+    assert_eq!(summary(assignments.next(&state, Dirty::All)), "news: Pod/web-a");
+}
+
+#[test]
 fn an_image_policy_goes_to_new_agents_and_withholds_pods_from_older_ones() {
     let mut state = state();
     apply(
