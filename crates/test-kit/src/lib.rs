@@ -8,6 +8,7 @@
 //! assert_eq!(web.spec.node_name, small.metadata.name);
 //! ```
 
+pub mod heap;
 mod job;
 mod meta;
 mod node;

@@ -8,6 +8,7 @@ mod harness;
 
 mod access;
 mod answers;
+mod budgets;
 mod certificates;
 mod deletion;
 mod errors;

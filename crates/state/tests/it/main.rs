@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a test that fails says where")]
 
 mod binding;
+mod budgets;
 mod claims;
 mod creating;
 mod custom;
