@@ -5,6 +5,8 @@ use std::{num::NonZero, process::ExitCode};
 mod apps;
 mod backup;
 mod bundle;
+mod certificates;
+mod control_plane;
 mod cronjobs;
 mod deploy;
 mod endtoend;
@@ -34,26 +36,27 @@ mod workloads;
 use report::Report;
 
 const USAGE: &str = "usage: bench NAME... [--json] [--rounds N] [SIZE...]
-  NAME       SIZE and its default
-  apps       --objects 200
-  backup     --objects 100 (files of 10 MB)
-  churn      --objects 1000 (namespaces)
-  cronjobs   --objects 10000 (with ten finished Jobs each)
-  density    --pods 500
-  deploy     --pods 50
-  endtoend   --nodes 5000 --pods 100000
-  fleet      --nodes 2000 (sites)
-  images     --nodes 10
-  job        --pods 1000
-  metrics    --nodes 5000 --pods 100000
-  peers      --pods 50
-  rest       --pods 10000
-  rollout    --pods 50
-  scale      --objects 100000
-  services   --services 10000 (with five endpoints each)
-  stack      --services 10
-  standing   --agents 1000
-  wear       --minutes 60
+  NAME           SIZE and its default
+  apps           --objects 200
+  backup         --objects 100 (files of 10 MB)
+  churn          --objects 1000 (namespaces)
+  control-plane  --objects 20000
+  cronjobs       --objects 10000 (with ten finished Jobs each)
+  density        --pods 500
+  deploy         --pods 50
+  endtoend       --nodes 5000 --pods 100000
+  fleet          --nodes 2000 (sites)
+  images         --nodes 10
+  job            --pods 1000
+  metrics        --nodes 5000 --pods 100000
+  peers          --pods 50
+  rest           --pods 10000
+  rollout        --pods 50
+  scale          --objects 100000
+  services       --services 10000 (with five endpoints each)
+  stack          --services 10
+  standing       --agents 1000
+  wear           --minutes 60
   bundle, dns, failover, idle, ingress, mesh, node, scheduler, state, store, traffic";
 
 /// The numbers on the command line.
@@ -90,6 +93,7 @@ fn benchmark(name: &str) -> Option<fn(&mut Report, Numbers)> {
         "backup" => |report, n| backup::run(report, n.rounds.unwrap_or(3), n.objects.unwrap_or(100)),
         "bundle" => |report, n| bundle::run(report, n.rounds.unwrap_or(3)),
         "churn" => |report, n| node::churn(report, n.objects.unwrap_or(1000)),
+        "control-plane" => |report, n| control_plane::run(report, n.objects.unwrap_or(20_000)),
         "cronjobs" => |report, n| cronjobs::run(report, n.objects.unwrap_or(10_000)),
         "density" => |report, n| node::density(report, n.pods.unwrap_or(500).max(2)),
         "deploy" => |report, n| deploy::run(report, n.rounds.unwrap_or(1), n.pods.unwrap_or(50)),

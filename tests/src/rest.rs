@@ -32,11 +32,19 @@ impl Rest {
     pub fn new(config: &Path, address: &str) -> Self {
         install_crypto();
         let tls = Tls::new(credentials(config)).expect("the administrator's certificate");
-        let endpoint = endpoint(address).expect("an address");
-        Self(endpoint.connect_with_connector_lazy(Connector::new(tls.client_config())))
+        Self::over(Connector::new(tls.client_config()), address)
     }
 
-    /// Sends a request with a body of the media type that it also accepts; `None` if the server cannot be reached.
+    /// As [`Self::new`], for any server.
+    pub fn over(connector: Connector, address: &str) -> Self {
+        Self(
+            endpoint(address)
+                .expect("an address")
+                .connect_with_connector_lazy(connector),
+        )
+    }
+
+    /// Sends a request with a body of the media type that it also accepts, except for a patch; `None` if the server cannot be reached.
     pub async fn send(
         &self,
         method: &str,
@@ -47,7 +55,14 @@ impl Rest {
         let request = Request::builder()
             .method(method)
             .uri(path)
-            .header("accept", media_type)
+            .header(
+                "accept",
+                if media_type.contains("-patch+") {
+                    JSON
+                } else {
+                    media_type
+                },
+            )
             .header("content-type", media_type);
         let request = request.body(Body::new(Full::new(body))).expect("a valid request");
         let mut channel = self.0.clone();

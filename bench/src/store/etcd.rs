@@ -2,20 +2,17 @@
 
 use std::{
     fs,
-    net::TcpListener,
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
     sync::Arc,
 };
 
-use rcgen::{BasicConstraints, CertificateParams, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair};
-use rustls::{
-    ClientConfig, RootCertStore,
-    pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject},
-};
+use rustls::ClientConfig;
+use skep_tests::free_port;
 use tempfile::TempDir;
 
 use super::cluster::SERVERS;
+use crate::certificates;
 
 /// Three members; stopped when dropped.
 pub(crate) struct Etcd {
@@ -31,7 +28,7 @@ impl Etcd {
             .prefix("skep-etcd-")
             .tempdir()
             .expect("a directory");
-        write_certificates(dir.path());
+        certificates::write(dir.path());
         let addresses = || {
             (0..SERVERS)
                 .map(|_| format!("127.0.0.1:{}", free_port()))
@@ -121,19 +118,7 @@ impl Etcd {
     }
 
     pub(crate) fn client_config(&self) -> Arc<ClientConfig> {
-        let read = |name: &str| fs::read(self.file(name)).expect("a file that was written before");
-        let certificate = |name: &str| CertificateDer::from_pem_slice(&read(name)).expect("a certificate");
-        let mut roots = RootCertStore::empty();
-        roots.add(certificate("ca.pem")).expect("a CA");
-        let key = PrivateKeyDer::from_pem_slice(&read("member.key")).expect("a key");
-        let mut config = ClientConfig::builder_with_provider(skep_http::crypto_provider())
-            .with_safe_default_protocol_versions()
-            .expect("the provider knows them")
-            .with_root_certificates(roots)
-            .with_client_auth_cert(vec![certificate("member.pem")], key)
-            .expect("key and certificate fit");
-        config.alpn_protocols = vec![b"h2".to_vec()];
-        Arc::new(config)
+        certificates::client_config(self.dir())
     }
 
     /// The directory with their data.
@@ -152,32 +137,4 @@ impl Drop for Etcd {
             self.kill(member);
         }
     }
-}
-
-/// Creates a CA, and a certificate for members and clients.
-fn write_certificates(dir: &Path) {
-    let write =
-        |name: &str, text: String| fs::write(dir.join(name), text).expect("the directory takes files");
-    let mut params = CertificateParams::new(Vec::new()).expect("no names");
-    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
-    write("ca.pem", params.self_signed(&key).expect("a CA").pem());
-    let ca = Issuer::new(params, key);
-    let names = ["127.0.0.1", "localhost"].map(str::to_owned);
-    let mut params = CertificateParams::new(names).expect("names");
-    params.extended_key_usages = vec![
-        ExtendedKeyUsagePurpose::ServerAuth,
-        ExtendedKeyUsagePurpose::ClientAuth,
-    ];
-    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
-    write(
-        "member.pem",
-        params.signed_by(&key, &ca).expect("a certificate").pem(),
-    );
-    write("member.key", key.serialize_pem());
-}
-
-fn free_port() -> u16 {
-    let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
-    listener.local_addr().expect("its address").port()
 }

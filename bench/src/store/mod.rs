@@ -22,7 +22,7 @@ use crate::{
     rounds::median,
 };
 
-const CLIENTS: [(usize, f64); 3] = [(1, 1.3), (64, 3.0), (512, 3.0)];
+const CLIENTS: [(usize, f64); 3] = [(1, 1.0), (64, 2.0), (512, 2.0)];
 const TIME: Duration = Duration::from_secs(4);
 const WARM_UP: Duration = Duration::from_secs(1);
 const MIB: &str = "MiB";
