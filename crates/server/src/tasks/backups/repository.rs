@@ -30,7 +30,7 @@ pub(super) fn of(replica: &Replica, schedule: &BackupSchedule) -> Result<(Reposi
             spec.repository
         ));
     }
-    let lacking = SSH_KEYS.iter().find(|key| !secret.data.contains_key(**key));
+    let lacking = SSH_KEYS.iter().find(|key| !secret.data.contains_key(key));
     if let Some(key) = lacking.filter(|_| spec.repository.starts_with("sftp:")) {
         return Err(format!(
             "spec.secretName: Secret {name} lacks the key {key}: sftp needs ssh-privatekey, and known_hosts as `ssh-keyscan HOST` prints it"
