@@ -76,7 +76,7 @@ fn measure(runtime: &Runtime, servers: &mut dyn Servers, objects: usize) -> Figu
     let before = sum(servers, cpu_seconds);
     for version in ["1", "2"] {
         let write = async |number| apply(&clients[number % CLIENTS], &object(number, version)).await;
-        runtime.block_on(stream::iter(0..objects).for_each_concurrent(CLIENTS, |number| write(number)));
+        runtime.block_on(stream::iter(0..objects).for_each_concurrent(CLIENTS, write));
     }
     let cpu_seconds = sum(servers, cpu_seconds) - before;
     wait(SETTLE);
