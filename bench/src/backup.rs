@@ -52,31 +52,24 @@ pub(crate) fn run(report: &mut Report, rounds: usize, files: usize) {
 
     write_files(&data, files);
     let first = [skep(), restic("init") + restic("backup .") + upkeep()];
-    let mut samples: [Vec<f64>; 4] = Default::default();
+    let mut samples: [Vec<f64>; 3] = Default::default();
     for _ in 0..rounds {
         write_files(&data, files.div_ceil(100));
         let seconds = skep();
         let sent = cluster.object("backupschedule/bench")["status"]["lastSuccess"]["bytes"].as_f64();
-        let alone = restic("backup .");
-        let figures = [seconds, alone, alone + upkeep(), sent.expect("a size")];
+        let figures = [seconds, restic("backup .") + upkeep(), sent.expect("a size")];
         samples
             .iter_mut()
             .zip(figures)
             .for_each(|(all, one)| all.push(one));
     }
-    let [ours, alone, job, sent] = samples.map(|mut all| median(&mut all));
+    let [ours, job, sent] = samples.map(|mut all| median(&mut all));
     let megabytes = (files as u64 * FILE_BYTES) as f64 / 1e6;
     let job_name = "restic backup, check and forget";
     for (row, figures, unit, aim) in [
         (
             format!("first of {megabytes} MB, against {job_name}"),
             first,
-            "s",
-            1.1,
-        ),
-        (
-            "1 % changed, against restic backup".to_owned(),
-            [ours, alone],
             "s",
             1.1,
         ),

@@ -47,6 +47,14 @@ pub(crate) fn run(report: &mut Report, rounds: usize, replicas: usize) {
     with_crun(report, rounds, replicas);
 }
 
+/// The first figure of [`run`].
+pub(crate) fn ready_beside_swarm(report: &mut Report, rounds: usize, replicas: usize) {
+    let cluster = beside_swarm(Runtime::Runc);
+    let times = interleaved(rounds, &[skep, swarm], |run| run(&cluster, replicas));
+    let row = format!("{replicas} replicas ready, against Swarm");
+    report.add(Row::new("deploy", row, times.map(|[ready, _]| ready), "s", 0.8));
+}
+
 fn with_crun(report: &mut Report, rounds: usize, replicas: usize) {
     let cluster = beside_swarm(Runtime::Crun);
     let times = interleaved(rounds, &[skep, swarm], |run| run(&cluster, replicas));

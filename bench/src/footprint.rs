@@ -10,7 +10,7 @@ use std::{
 use skep_tests::Engine;
 
 use crate::{
-    process::{cpu_seconds, proportional_mib},
+    process::{anonymous_mib, cpu_seconds, proportional_mib},
     rounds::wait,
 };
 
@@ -30,6 +30,11 @@ impl Footprint {
     pub(crate) fn memory(engine: &Engine) -> Self {
         wait(SETTLE);
         Self::of(engine, proportional_mib)
+    }
+
+    /// Heap and stacks in MiB, without the pages of programs.
+    pub(crate) fn anonymous(engine: &Engine) -> Self {
+        Self::of(engine, anonymous_mib)
     }
 
     /// Processor time over this period, in percent of a core.

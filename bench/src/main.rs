@@ -13,6 +13,7 @@ mod endtoend;
 mod failover;
 mod fleet;
 mod footprint;
+mod headline;
 mod idle;
 mod images;
 mod metrics;
@@ -20,6 +21,7 @@ mod network;
 mod node;
 mod objects;
 mod peers;
+mod power_cut;
 mod process;
 mod report;
 mod rest;
@@ -44,12 +46,13 @@ const USAGE: &str = "usage: bench NAME... [--json] [--rounds N] [SIZE...]
   cronjobs       --objects 10000 (with ten finished Jobs each)
   density        --pods 500
   deploy         --pods 50
-  endtoend       --nodes 5000 --pods 100000
+  endtoend       --nodes 500 --pods 15000
   fleet          --nodes 2000 (sites)
   images         --nodes 10
   job            --pods 1000
   metrics        --nodes 5000 --pods 100000
   peers          --pods 50
+  power-cut      --pods 30
   rest           --pods 10000
   rollout        --pods 50
   scale          --objects 100000
@@ -57,7 +60,7 @@ const USAGE: &str = "usage: bench NAME... [--json] [--rounds N] [SIZE...]
   stack          --services 10
   standing       --agents 1000
   wear           --minutes 60
-  bundle, dns, failover, idle, ingress, mesh, node, scheduler, state, store, traffic";
+  bundle, dns, failover, headline, idle, ingress, mesh, node, scheduler, state, store, traffic";
 
 /// The numbers on the command line.
 #[derive(Clone, Copy, Default)]
@@ -101,13 +104,15 @@ fn benchmark(name: &str) -> Option<fn(&mut Report, Numbers)> {
         "endtoend" => |report, n| endtoend::run(report, endtoend::Size::new(n.nodes, n.pods)),
         "failover" => |report, n| failover::run(report, n.rounds),
         "fleet" => |report, n| fleet::run(report, n.rounds.unwrap_or(5), n.nodes.unwrap_or(2000).max(2)),
+        "headline" => |report, _| headline::run(report),
         "idle" => |report, _| idle::run(report),
         "images" => |report, n| images::run(report, n.nodes.unwrap_or(10)),
-        "ingress" => |report, n| network::ingress::run(report, n.rounds.unwrap_or(5)),
+        "ingress" => |report, n| network::ingress::run(report, n.rounds.unwrap_or(3)),
         "job" => |report, n| workloads::job(report, n.rounds.unwrap_or(1), n.pods.unwrap_or(1000)),
         "metrics" => |report, n| metrics::run(report, n.nodes.unwrap_or(5000), n.pods.unwrap_or(100_000)),
         "node" => |report, _| node::beside_swarm(report),
         "peers" => |report, n| peers::run(report, n.rounds.unwrap_or(3), n.pods.unwrap_or(50)),
+        "power-cut" => |report, n| power_cut::run(report, n.rounds.unwrap_or(3), n.pods.unwrap_or(30)),
         "rest" => |report, n| rest::run(report, n.rounds.unwrap_or(5), n.pods.unwrap_or(10_000)),
         "rollout" => |report, n| workloads::rollout(report, n.rounds.unwrap_or(1), n.pods.unwrap_or(50)),
         "scale" => |report, n| scale::run(report, n.objects),

@@ -24,19 +24,35 @@ const HISTORY_AGE: Duration = Duration::from_secs(150);
 
 /// Each contender has a fresh engine, since dockerd gives memory back slowly.
 pub(crate) fn beside_swarm(report: &mut Report) {
-    let ours = skep_memory(&manifest::sleepers("bench", PODS as u32));
-    let swarm = swarm_memory(1, &[]);
-    let row = format!("memory with {PODS} replicas, engine included, against Swarm");
-    report.add(Row::new("node", row, [ours, swarm], "MiB", 0.6));
+    let cluster = Cluster::start_on(Engine::own("node", 31));
+    let our_idle = Footprint::memory(&cluster.engine).total();
+    let ours = skep_memory(cluster, &manifest::sleepers("bench", PODS as u32));
+    let engine = swarm();
+    let idle = [our_idle, Footprint::memory(&engine).total()];
+    let replicas = [ours, swarm_memory(engine, 1, &[])];
 
     let container = format!("{{name: main, image: '{SLEEPER}', command: [sh, -c, '{LOGGER}']}}");
     let workloads = (0..PODS).map(|number| workload(number, number % NAMESPACES, &container));
-    let ours = skep_memory(&String::from_iter(
-        (0..NAMESPACES).map(namespace).chain(workloads),
-    ));
-    let swarm = swarm_memory(PODS, &["sh", "-c", LOGGER]);
-    let row = format!("the same with {PODS} logging workloads in {NAMESPACES} namespaces");
-    report.add(Row::new("node", row, [ours, swarm], "MiB", 0.7));
+    let documents = String::from_iter((0..NAMESPACES).map(namespace).chain(workloads));
+    let ours = skep_memory(Cluster::start_on(Engine::own("node", 31)), &documents);
+    let logging = [ours, swarm_memory(swarm(), PODS, &["sh", "-c", LOGGER])];
+
+    let mut add = |what: &str, figures, aim| {
+        report.add(Row::new(
+            "node",
+            format!("{what}, against Swarm"),
+            figures,
+            "MiB",
+            aim,
+        ));
+    };
+    add("idle", idle, 1.05);
+    add(&format!("{PODS} replicas"), replicas, 0.5);
+    add(
+        &format!("{PODS} workloads in {NAMESPACES} namespaces that each log a line a second"),
+        logging,
+        0.7,
+    );
 }
 
 /// Scales one Deployment to a tenth of the pods, and then to all.
@@ -68,32 +84,39 @@ pub(crate) fn density(report: &mut Report, pods: usize) {
     wait_for_containers(&cluster.engine, "--all", 0);
 }
 
-/// Creates namespaces with a running workload each, and deletes them, [`NAMESPACES`] at a time.
+/// Compares the heap after a tenth of the namespaces, when all caches and tables exist, with that after all.
 pub(crate) fn churn(report: &mut Report, count: usize) {
     let cluster = Cluster::start_on(Engine::own("node", 31));
-    let fresh = Footprint::memory(&cluster.engine).own;
-    let container = format!("{{name: main, image: '{SLEEPER}'}}");
-    for batch in Vec::from_iter(0..count).chunks(NAMESPACES) {
-        let documents = batch
-            .iter()
-            .map(|number| namespace(*number) + &workload(*number, *number, &container));
-        cluster.apply(&String::from_iter(documents));
-        wait_for_containers(&cluster.engine, "--filter status=running", batch.len());
-        cluster.ok(&words("delete namespace --selector bench"));
-        eventually("the namespaces are gone", LIMIT, || {
-            cluster
-                .ok(&words("get namespace --selector bench -o name"))
-                .is_empty()
-                .then_some(())
-        });
-        if batch[0] % 100 == 0 {
-            eprintln!("churn: {} of {count} namespaces", batch[0]);
+    let few = count.div_ceil(10);
+    let [early, late] = [0..few, few..count].map(|numbers| {
+        for batch in Vec::from_iter(numbers).chunks(NAMESPACES) {
+            create_and_delete(&cluster, batch);
+            if batch[0] % 100 == 0 {
+                eprintln!("churn: {} of {count} namespaces", batch[0]);
+            }
         }
-    }
-    wait(HISTORY_AGE);
-    let growth = Footprint::memory(&cluster.engine).own - fresh;
-    let row = format!("skep's memory after {count} namespaces, above the {fresh:.0} MiB of its start");
-    report.add(Row::new("churn", row, [growth, 15.0], "MiB", 1.0));
+        wait(HISTORY_AGE);
+        Footprint::anonymous(&cluster.engine).own
+    });
+    let row = format!("anonymous memory after {count} namespaces, above the {early:.0} MiB after {few}");
+    report.add_limited("churn", &row, [late - early, 15.0], "MiB");
+}
+
+/// Creates namespaces with a running workload each, and deletes them.
+fn create_and_delete(cluster: &Cluster, numbers: &[usize]) {
+    let container = format!("{{name: main, image: '{SLEEPER}'}}");
+    let documents = numbers
+        .iter()
+        .map(|number| namespace(*number) + &workload(*number, *number, &container));
+    cluster.apply(&String::from_iter(documents));
+    wait_for_containers(&cluster.engine, "--filter status=running", numbers.len());
+    cluster.ok(&words("delete namespace --selector bench"));
+    eventually("the namespaces are gone", LIMIT, || {
+        cluster
+            .ok(&words("get namespace --selector bench -o name"))
+            .is_empty()
+            .then_some(())
+    });
 }
 
 fn namespace(number: usize) -> String {
@@ -111,16 +134,21 @@ fn workload(number: usize, namespace: usize, container: &str) -> String {
     ) + "---\n"
 }
 
-fn skep_memory(documents: &str) -> f64 {
-    let cluster = Cluster::start_on(Engine::own("node", 31));
+fn skep_memory(cluster: Cluster, documents: &str) -> f64 {
     cluster.apply(documents);
-    memory_with_pods("skep", &cluster.engine)
+    let memory = memory_with_pods("skep", &cluster.engine);
+    drop(cluster);
+    memory
+}
+
+fn swarm() -> Engine {
+    let engine = Engine::own("node", 31);
+    engine.docker_lines(&words("swarm init --advertise-addr 127.0.0.1"));
+    engine
 }
 
 /// The services share [`PODS`] replicas.
-fn swarm_memory(services: usize, command: &[&str]) -> f64 {
-    let engine = Engine::own("node", 31);
-    engine.docker_lines(&words("swarm init --advertise-addr 127.0.0.1"));
+fn swarm_memory(engine: Engine, services: usize, command: &[&str]) -> f64 {
     let create = format!(
         "service create --detach --no-resolve-image --replicas {} {SLEEPER}",
         PODS / services
@@ -128,7 +156,9 @@ fn swarm_memory(services: usize, command: &[&str]) -> f64 {
     for _ in 0..services {
         engine.docker_lines(&[&words(&create), command].concat());
     }
-    memory_with_pods("Swarm", &engine)
+    let memory = memory_with_pods("Swarm", &engine);
+    drop(engine);
+    memory
 }
 
 fn memory_with_pods(name: &str, engine: &Engine) -> f64 {

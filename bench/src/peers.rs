@@ -38,7 +38,7 @@ pub(crate) fn run(report: &mut Report, rounds: usize, pods: usize) {
         };
         add(&format!("{pods} pods ready"), |all| all.seconds, "s", 1.0);
         add("idle memory", |all| all.idle.own, "MiB", 1.0);
-        add("idle memory with the engine", |all| all.idle.total(), "MiB", 1.0);
+        add("the same with the engine", |all| all.idle.total(), "MiB", 1.0);
         add(
             &format!("memory with {pods} pods"),
             |all| all.loaded.own,

@@ -47,13 +47,22 @@ pub(crate) fn agent_mib(pid: u32, directory: &Path) -> f64 {
     let started = ["netd", "ingress"]
         .into_iter()
         .flat_map(|command| companions(directory, command));
-    resident_mib(pid) + started.map(|pid| status_mib(pid, "RssAnon:")).sum::<f64>()
+    resident_mib(pid) + started.map(anonymous_mib).sum::<f64>()
 }
 
 /// Resident memory in MiB, with shared pages divided among their users; 0 for a process that has ended.
 pub(crate) fn proportional_mib(pid: u32) -> f64 {
+    mapped_mib(pid, "Pss:")
+}
+
+/// Heap and stacks, in MiB; 0 for a process that has ended.
+pub(crate) fn anonymous_mib(pid: u32) -> f64 {
+    mapped_mib(pid, "Anonymous:")
+}
+
+fn mapped_mib(pid: u32, field: &str) -> f64 {
     let sums = fs::read_to_string(format!("/proc/{pid}/smaps_rollup")).unwrap_or_default();
-    field_mib(&sums, "Pss:").unwrap_or_default()
+    field_mib(&sums, field).unwrap_or_default()
 }
 
 fn status_mib(pid: u32, field: &str) -> f64 {

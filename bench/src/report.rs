@@ -1,4 +1,4 @@
-//! Prints results: a table for people, JSON lines for programs.
+//! Prints results: a table for people, JSON lines for programs, and Markdown for the manual.
 
 use serde_json::json;
 
@@ -15,6 +15,8 @@ pub(crate) struct Report {
 enum Aim {
     AtMost,
     AtLeast,
+    /// No other program is measured: the peer's figure is an upper limit.
+    Limit,
 }
 
 /// A result and the figure that it is compared with.
@@ -57,9 +59,21 @@ impl Row {
 
     fn met(&self, aim: Aim) -> bool {
         match aim {
-            Aim::AtMost => self.ratio() <= self.aim,
+            Aim::AtMost | Aim::Limit => self.ratio() <= self.aim,
             Aim::AtLeast => self.ratio() >= self.aim,
         }
+    }
+
+    fn markdown(&self, aim: Aim) -> String {
+        let [ours, peer] = [self.ours, self.peer].map(|figure| with_unit(figure, self.unit));
+        let ratio = self.ratio();
+        let comparison = match aim {
+            Aim::AtMost => format!("{peer} | {ratio:.2} | {}", self.aim),
+            Aim::AtLeast => format!("{peer} | {ratio:.2} | at least {}", self.aim),
+            Aim::Limit => format!("| | {peer}"),
+        };
+        let verdict = if self.met(aim) { "" } else { ", missed" };
+        format!("| {} | {ours} | {comparison}{verdict} |\n", self.row)
     }
 }
 
@@ -72,6 +86,31 @@ impl Report {
     /// Adds a result for which more is better.
     pub(crate) fn add_at_least(&mut self, row: Row) {
         self.add_with(row, Aim::AtLeast);
+    }
+
+    /// Adds skep's figure and its upper limit, where no other program is measured.
+    pub(crate) fn add_limited(
+        &mut self,
+        bench: &'static str,
+        row: &str,
+        figures: [f64; 2],
+        unit: &'static str,
+    ) {
+        self.add_with(Row::new(bench, row.to_owned(), figures, unit, 1.0), Aim::Limit);
+    }
+
+    /// The benchmarks that have results, in their order.
+    pub(crate) fn benchmarks(&self) -> Vec<&'static str> {
+        let mut names = Vec::from_iter(self.rows.iter().map(|(row, _)| row.bench));
+        names.dedup();
+        names
+    }
+
+    /// The results of one benchmark as a table.
+    pub(crate) fn markdown(&self, bench: &str) -> String {
+        let rows = self.rows.iter().filter(|(row, _)| row.bench == bench);
+        "| figure | skep | peer | ratio | aim |\n|---|---:|---:|---:|---|\n".to_owned()
+            + &String::from_iter(rows.map(|(row, aim)| row.markdown(*aim)))
     }
 
     fn add_with(&mut self, row: Row, aim: Aim) {
@@ -107,7 +146,7 @@ impl Report {
         for (row, wanted) in &self.rows {
             let ratio = row.ratio();
             let met = if row.met(*wanted) { "yes" } else { "no" };
-            let sign = if *wanted == Aim::AtMost { "<=" } else { ">=" };
+            let sign = if *wanted == Aim::AtLeast { ">=" } else { "<=" };
             let Row {
                 bench,
                 row: name,
@@ -120,5 +159,53 @@ impl Report {
                 "{bench:13} {name:width$} {ours:>10.2} {peer:>10.2} {unit:5} {ratio:>7.4} {sign}{aim:>7.2}  {met}"
             );
         }
+    }
+}
+
+/// At least two significant digits, and a comma for thousands.
+fn with_unit(figure: f64, unit: &str) -> String {
+    let number = match figure {
+        ..1.0 => format!("{figure:.2}"),
+        1.0..10.0 => format!("{figure:.1}"),
+        _ => {
+            let mut digits = format!("{figure:.0}");
+            if digits.len() > 3 {
+                digits.insert(digits.len() - 3, ',');
+            }
+            digits
+        }
+    };
+    match unit {
+        "/s" | "1/s" => format!("{number}/s"),
+        "us" => format!("{number} µs"),
+        _ => format!("{number} {unit}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_table_has_the_rows_of_its_benchmark_and_marks_missed_aims() {
+        let mut report = Report::default();
+        report.add(Row::new("a", "time".to_owned(), [2.54, 12.4], "us", 0.2));
+        report.add_at_least(Row::new("a", "rate".to_owned(), [5809.6, 999.7], "/s", 2.0));
+        report.add_limited("a", "load", [0.031, 0.5], "%");
+        report.add_limited("b", "file", [64.0, 54.0], "MiB");
+        assert_eq!(report.benchmarks(), ["a", "b"]);
+        assert_eq!(
+            Vec::from_iter(report.markdown("a").lines().skip(2)),
+            [
+                "| time | 2.5 µs | 12 µs | 0.20 | 0.2, missed |",
+                "| rate | 5,810/s | 1,000/s | 5.81 | at least 2 |",
+                "| load | 0.03 % | | | 0.50 % |",
+            ]
+        );
+        assert!(
+            report
+                .markdown("b")
+                .ends_with("| file | 64 MiB | | | 54 MiB, missed |\n")
+        );
     }
 }

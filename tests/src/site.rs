@@ -91,6 +91,12 @@ impl Site {
 
     /// Switches a machine on, with its disk as it was left, and waits for its engine.
     pub fn boot(&mut self, machine: u8) {
+        self.switch_on(machine);
+        self.until(machine, "docker load -qi /mnt/image.tar");
+    }
+
+    /// As [`Self::boot`], but returns while the engine starts.
+    pub fn switch_on(&mut self, machine: u8) {
         self.note(&format!("switch m{machine} on"));
         let mut command = Command::new("setpriv");
         command.args([
@@ -146,7 +152,6 @@ impl Site {
             Self::START_ENGINE
         ));
         assert_eq!(started.code, 0, "{started:?}");
-        self.until(machine, "docker load -qi /mnt/image.tar");
     }
 
     /// Ends all its processes at once.

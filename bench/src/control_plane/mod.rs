@@ -46,7 +46,7 @@ pub(crate) fn run(report: &mut Report, objects: usize) {
     eprintln!("control-plane: with kube-apiserver and etcd");
     let peer = measure(&runtime, &mut Kubernetes::start(), objects);
     let mut add = |what: &str, figure: fn(&Figures) -> f64, unit, aim| {
-        let row = format!("{objects} objects: {what}, against kube-apiserver and etcd");
+        let row = format!("{what}, {objects} objects");
         report.add(Row::new(
             "control-plane",
             row,

@@ -26,8 +26,6 @@ pub(crate) struct Delays {
     pub(crate) bound: Vec<f64>,
     /// From creation to ready.
     pub(crate) running: Vec<f64>,
-    /// From binding to ready.
-    pub(crate) started: Vec<f64>,
 }
 
 /// A running watch.
@@ -141,7 +139,6 @@ fn delays(pods: &[Times]) -> Delays {
     Delays {
         bound: sorted(&|times| Some(times.bound? - times.created)),
         running: sorted(&|times| Some(times.running? - times.created)),
-        started: sorted(&|times| Some(times.running? - times.bound?)),
     }
 }
 

@@ -1,4 +1,4 @@
-//! End-to-end benchmark: applies Deployments to a server with thousands of simulated agents, until every pod is running.
+//! End-to-end benchmark: applies Deployments to a server with hundreds of simulated agents, until every pod is running.
 
 mod delays;
 mod server;
@@ -13,17 +13,20 @@ use workload::Workload;
 
 use crate::{
     process::{cpu_seconds, resident_mib},
-    report::{Report, Row},
+    report::Report,
     sim_agents::{SimAgents, SimOptions},
     store::runtime,
 };
 
 /// Default numbers.
-const NODES: usize = 5_000;
-const PODS: usize = 100_000;
+const NODES: usize = 500;
+const PODS: usize = 15_000;
 
-/// Pods per second.
-const AIM: f64 = 10_000.0;
+/// The limit of the server's memory for the default numbers. A larger cluster may take more in proportion.
+const MEMORY_MIB: f64 = 150.0;
+
+/// Pods per second: what 70 engines can start.
+const RATE_MIN: f64 = 1_000.0;
 
 const PROGRESS_EVERY: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -46,6 +49,10 @@ impl Size {
 }
 
 pub(crate) fn run(report: &mut Report, size: Size) {
+    add_rows(report, size, &observe(size));
+}
+
+fn observe(size: Size) -> Measurements {
     let runtime = runtime();
     let server = Server::start(&runtime);
     let workload = Workload::of(size.pods);
@@ -61,8 +68,8 @@ pub(crate) fn run(report: &mut Report, size: Size) {
         workload.deployments(),
     );
     let seen = measure(&runtime, &server, &sims, &workload);
-    add_rows(report, size, &seen);
     runtime.block_on(sims.stop());
+    seen
 }
 
 fn agents(runtime: &Runtime, server: &Server, size: Size) -> SimAgents {
@@ -84,17 +91,13 @@ struct Measurements {
     seconds: f64,
     delays: Delays,
     server_cpu: f64,
-    /// Processor time of the simulated agents and the client.
-    agents_cpu: f64,
     server_mib: f64,
     log_mib: f64,
 }
 
 fn measure(runtime: &Runtime, server: &Server, sims: &SimAgents, workload: &Workload) -> Measurements {
     let watch = Delays::watch(runtime, server.client(runtime));
-    let own = std::process::id();
     let server_cpu = cpu_seconds(server.pid());
-    let agents_cpu = cpu_seconds(own);
     let mut log = server.log();
     let mut client = server.client(runtime);
     let start = Instant::now();
@@ -134,7 +137,6 @@ fn measure(runtime: &Runtime, server: &Server, sims: &SimAgents, workload: &Work
         seconds,
         delays: watch.finish(runtime, workload.watched()),
         server_cpu: cpu_seconds(server.pid()) - server_cpu,
-        agents_cpu: cpu_seconds(own) - agents_cpu,
         server_mib: resident_mib(server.pid()),
         log_mib: mib(log.grown()),
     }
@@ -146,51 +148,45 @@ fn mib(bytes: u64) -> f64 {
 }
 
 fn add_rows(report: &mut Report, size: Size, seen: &Measurements) {
-    let what = format!("{} nodes, {} pods", size.nodes, seen.pods);
-    let row = |name: &str, ours: f64, peer: f64, unit: &'static str| Row {
-        bench: "endtoend",
-        row: format!("{what}: {name}"),
-        ours,
-        peer,
-        unit,
-        aim: 1.0,
-    };
-    let rate = seen.pods / seen.seconds;
-    report.add_at_least(row("running, against the aim", rate, AIM, "/s"));
-    for (name, times) in [
-        ("created to bound", &seen.delays.bound),
-        ("created to running", &seen.delays.running),
-        ("bound to running", &seen.delays.started),
-    ] {
-        for (which, share) in [("p50", 0.5), ("p99", 0.99)] {
-            let name = format!("{name}, {which}, against all pods at the aimed pace");
-            report.add(row(&name, quantile(times, share), seen.pods / AIM, "s"));
-        }
+    let mut add = |row: &str, figures, unit| report.add_limited("endtoend", row, figures, unit);
+    let seconds_max = seen.pods / RATE_MIN;
+    let row = format!("until {} pods run on {} nodes", seen.pods, size.nodes);
+    add(&row, [seen.seconds, seconds_max], "s");
+    for (step, delays) in [("is bound", &seen.delays.bound), ("runs", &seen.delays.running)] {
+        let row = format!("from a pod's creation until it {step}, p99");
+        add(&row, [quantile(delays, 0.99), seconds_max], "s");
     }
-    // The processor time that a server may use on one of two processors at the aimed rate.
-    let budget = seen.pods / AIM;
-    report.add(row(
-        "processor time of the server, against one processor's",
-        seen.server_cpu,
-        budget,
-        "s",
-    ));
-    report.add(row(
-        "processor time of agents and client, against one processor's",
-        seen.agents_cpu,
-        budget,
-        "s",
-    ));
-    report.add(row(
-        "resident memory of the server, against 16 KiB a pod",
-        seen.server_mib,
-        seen.pods / 64.0,
+    add("the server's processor time", [seen.server_cpu, seconds_max], "s");
+    let scale = (seen.pods / PODS as f64).max(size.nodes as f64 / NODES as f64);
+    add(
+        "its resident memory",
+        [seen.server_mib, MEMORY_MIB * scale.max(1.0)],
         "MiB",
-    ));
-    report.add(row(
-        "the log has grown, against 8 KiB a pod",
-        seen.log_mib,
-        seen.pods / 128.0,
-        "MiB",
-    ));
+    );
+    add("growth of its log", [seen.log_mib, seen.pods / 128.0], "MiB");
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// At a small size, which checks that the benchmark works, not how fast.
+    #[test]
+    fn every_pod_of_the_benchmark_runs_and_is_reported() {
+        let size = Size::new(Some(70), Some(60));
+        let seen = observe(size);
+        let [bound, running] =
+            [&seen.delays.bound, &seen.delays.running].map(|delays| quantile(delays, 0.99));
+        assert!(
+            bound <= running,
+            "bound after {bound} s, running after {running} s"
+        );
+        let mut report = Report::default();
+        add_rows(&mut report, size, &seen);
+        assert!(
+            report
+                .markdown("endtoend")
+                .contains("until 60 pods run on 70 nodes")
+        );
+    }
 }

@@ -24,7 +24,7 @@ use super::{
 use crate::{
     process::cpu_seconds,
     report::{Report, Row},
-    rounds::warmed_up,
+    rounds::interleaved,
 };
 
 const BACKEND: u16 = 8000;
@@ -49,7 +49,40 @@ system_default = client
 Groups = X25519:P-256
 ";
 
+/// Shorter rounds cannot tell a ratio of 1 from one of 1.2.
+const ROUND_SECONDS: u32 = 10;
+
+/// A kind of traffic.
+#[derive(Clone, Copy)]
+struct Load {
+    is_tls: bool,
+    is_kept_alive: bool,
+}
+
 pub(crate) fn run(report: &mut Report, rounds: usize) {
+    let loads = [false, true].map(|is_tls| {
+        [true, false].map(|is_kept_alive| Load {
+            is_tls,
+            is_kept_alive,
+        })
+    });
+    for hosts in [1, 1000] {
+        in_namespace(|directory| compare(report, rounds, directory, hosts, loads.as_flattened()));
+    }
+    super::routes::run(report, rounds * 10);
+}
+
+/// The part of [`run`] with 1,000 routes and HTTP on connections that are kept alive.
+pub(crate) fn plain_http(report: &mut Report, rounds: usize) {
+    let load = Load {
+        is_tls: false,
+        is_kept_alive: true,
+    };
+    in_namespace(|directory| compare(report, rounds, directory, 1000, &[load]));
+}
+
+/// Runs the work in a network namespace of its own, with a directory that has wrk's files.
+fn in_namespace(work: impl FnOnce(&Path) + Send) {
     let directory = tempfile::tempdir().expect("a directory");
     fs::write(directory.path().join("summary.lua"), SUMMARY).expect("the directory takes files");
     fs::write(directory.path().join("openssl.cnf"), OPENSSL).expect("the directory takes files");
@@ -58,15 +91,12 @@ pub(crate) fn run(report: &mut Report, rounds: usize) {
             unshare(CloneFlags::CLONE_NEWNET).expect("the benchmark runs as root");
             let up = Command::new("ip").args(["link", "set", "lo", "up"]).status();
             assert!(up.expect("iproute2 is installed").success());
-            for hosts in [1, 1000] {
-                compare(report, rounds, directory.path(), hosts);
-            }
+            work(directory.path());
         });
     });
-    super::routes::run(report, rounds * 6);
 }
 
-fn compare(report: &mut Report, rounds: usize, directory: &Path, hosts: usize) {
+fn compare(report: &mut Report, rounds: usize, directory: &Path, hosts: usize, loads: &[Load]) {
     let pair = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
     let made =
         rcgen::CertificateParams::new(["shop.test".to_owned()]).and_then(|params| params.self_signed(&pair));
@@ -87,39 +117,38 @@ fn compare(report: &mut Report, rounds: usize, directory: &Path, hosts: usize) {
             TcpStream::connect((Ipv4Addr::LOCALHOST, port)).ok()
         });
     }
-    for (index, scheme) in ["http", "https"].into_iter().enumerate() {
-        for (connections, header) in [
-            ("kept alive", "Accept: */*"),
-            ("new connections", "Connection: close"),
-        ] {
-            eprintln!("ingress: {hosts} routes, {scheme}, {connections}");
-            let [ours, peer] = warmed_up(rounds, &proxies, |(proxy, ports)| {
-                measure(
-                    directory,
-                    proxy,
-                    &format!("{scheme}://127.0.0.1:{}/", ports[index]),
-                    header,
-                )
-            });
-            let row = |what, figure: usize, unit| {
-                let row = format!("{hosts} routes, {scheme}, {connections}: {what}, against nginx");
-                Row::new("ingress", row, [ours[figure], peer[figure]], unit, 1.0)
-            };
-            report.add_at_least(row("requests", 0, "1/s"));
-            report.add(row("p99", 1, "ms"));
-            report.add(row("processor time per request", 2, "us"));
-        }
+    for load in loads {
+        let scheme = if load.is_tls { "https" } else { "http" };
+        let (connections, header) = if load.is_kept_alive {
+            ("kept alive", "Accept: */*")
+        } else {
+            ("new connections", "Connection: close")
+        };
+        let name = format!("{hosts} routes, {scheme}, {connections}");
+        eprintln!("ingress: {name}");
+        let measure_for = |seconds, (proxy, ports): &(Process, [u16; 2])| {
+            let url = format!("{scheme}://127.0.0.1:{}/", ports[usize::from(load.is_tls)]);
+            measure(directory, proxy, &url, header, seconds)
+        };
+        interleaved(1, &proxies, |proxy| measure_for(1, proxy));
+        let [ours, peer] = interleaved(rounds, &proxies, |proxy| measure_for(ROUND_SECONDS, proxy));
+        let row = |what: String, figure: usize, unit, aim| {
+            Row::new("ingress", what, [ours[figure], peer[figure]], unit, aim)
+        };
+        report.add_at_least(row(format!("requests with {name}, against nginx"), 0, "1/s", 0.9));
+        report.add(row("their p99".to_owned(), 1, "ms", 1.1));
+        report.add(row("processor time for each".to_owned(), 2, "us", 1.1));
     }
 }
 
 /// Requests a second, the p99 in milliseconds, and the proxy's microseconds per request.
-fn measure(directory: &Path, proxy: &Process, url: &str, header: &str) -> [f64; 3] {
+fn measure(directory: &Path, proxy: &Process, url: &str, header: &str, seconds: u32) -> [f64; 3] {
     let before = cpu_seconds(proxy.pid());
     let mut wrk = Core::Client.command("wrk");
     wrk.args([
         "-t1",
         "-c32",
-        "-d1s",
+        &format!("-d{seconds}s"),
         "-s",
         "summary.lua",
         "-H",

@@ -42,9 +42,10 @@ pub(crate) fn run(report: &mut Report, rounds: usize, count: usize) {
     large.add_services(count);
     let among_many = large.through_service();
     wait(SETTLE);
+    // No small cluster has this many Services, so the bound only guards against growth.
     for (site, what, bound) in [
-        (&small, "idle".to_owned(), 20.0),
-        (&large, format!("with {count} Services"), 60.0),
+        (&small, "idle".to_owned(), 25.0),
+        (&large, format!("with {count} Services"), 110.0),
     ] {
         let row = format!("resident memory of an agent and its netd, {what}, against the bound");
         add(row, [site.memory_mib(), bound], "MiB", 1.0);

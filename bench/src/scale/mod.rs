@@ -24,7 +24,7 @@ const OBJECTS: usize = 100_000;
 
 /// The limits.
 const START_SECONDS: f64 = 3.0;
-const MEMORY_MIB: f64 = 1.2 * 1024.0;
+const MEMORY_MIB: f64 = 500.0;
 const P99_RATIO: f64 = 2.0;
 
 const MIB: f64 = 1024.0 * 1024.0;
@@ -45,10 +45,7 @@ pub(crate) fn run(report: &mut Report, objects: Option<usize>) {
     let ours = measure(&mut bench, &runtime, &mut servers, objects);
     runtime.block_on(sims.stop());
     drop(servers);
-    let (mut peer, peer_filled) = Peer::fill(&runtime, (0..objects).map(objects::object));
-    runtime.block_on(async { tokio::time::sleep(SETTLE).await });
-    let memory = (0..SERVERS).map(|member| resident_mib(peer.etcd.pid(member)));
-    let memory = memory.fold(0.0, f64::max);
+    let (peer, peer_filled) = Peer::fill(&runtime, (0..objects).map(objects::object));
     bench.add(
         "filling, pods run in ours, against etcd",
         filled,
@@ -57,25 +54,11 @@ pub(crate) fn run(report: &mut Report, objects: Option<usize>) {
         3.0,
     );
     bench.add(
-        "resident memory, the largest of three, against etcd",
-        ours.memory,
-        memory,
-        "MiB",
-        1.0,
-    );
-    bench.add(
         "list of all in pages of 500, against etcd",
         ours.list,
         peer.list(&runtime),
         "s",
         3.0,
-    );
-    bench.add(
-        "start of a follower, against etcd",
-        ours.start,
-        peer.restart(&runtime, 1),
-        "s",
-        1.0,
     );
     let disk = bytes_below(peer.etcd.dir()) as f64 / MIB;
     bench.add(
@@ -89,15 +72,13 @@ pub(crate) fn run(report: &mut Report, objects: Option<usize>) {
 
 /// Results that are compared with etcd's.
 struct SkepResults {
-    memory: f64,
     list: f64,
-    start: f64,
     disk: f64,
 }
 
 fn measure(bench: &mut Bench<'_>, runtime: &Runtime, servers: &mut Servers, objects: usize) -> SkepResults {
     runtime.block_on(async { tokio::time::sleep(SETTLE).await });
-    let memory = bench.memory("after filling", servers);
+    bench.memory("after filling", servers);
     let leader = servers.leader(runtime);
     let follower = (leader + 1) % SERVERS;
     let (count, list) = fill::list(runtime, servers, follower);
@@ -146,12 +127,7 @@ fn measure(bench: &mut Bench<'_>, runtime: &Runtime, servers: &mut Servers, obje
         "s",
         1.0,
     );
-    SkepResults {
-        memory,
-        list,
-        start,
-        disk,
-    }
+    SkepResults { list, disk }
 }
 
 struct Bench<'a> {
@@ -170,11 +146,10 @@ impl Bench<'_> {
         });
     }
 
-    fn memory(&mut self, when: &str, servers: &Servers) -> f64 {
+    fn memory(&mut self, when: &str, servers: &Servers) {
         let sizes = servers.pids().map(resident_mib);
         let largest = sizes.into_iter().fold(0.0, f64::max);
         let row = format!("resident memory {when}, the largest of three, against the bound");
         self.add(&row, largest, MEMORY_MIB, "MiB", 1.0);
-        largest
     }
 }

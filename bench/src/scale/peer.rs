@@ -96,15 +96,6 @@ impl Peer {
         start.elapsed().as_secs_f64()
     }
 
-    /// Kills and restarts a member; returns the seconds until it answers a linearizable read.
-    pub(crate) fn restart(&mut self, runtime: &Runtime, member: usize) -> f64 {
-        self.etcd.kill(member);
-        let start = Instant::now();
-        self.etcd.start_member(member);
-        runtime.block_on(self.wait(member));
-        start.elapsed().as_secs_f64()
-    }
-
     async fn wait(&self, member: usize) {
         loop {
             let line = line(&self.etcd, member);

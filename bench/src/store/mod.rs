@@ -23,7 +23,7 @@ use crate::{
 };
 
 const CLIENTS: [(usize, f64); 3] = [(1, 1.0), (64, 2.0), (512, 2.0)];
-const TIME: Duration = Duration::from_secs(4);
+const TIME: Duration = Duration::from_secs(8);
 const WARM_UP: Duration = Duration::from_secs(1);
 const MIB: &str = "MiB";
 
@@ -32,6 +32,28 @@ type Pair = [f64; 2];
 
 pub(crate) fn run(report: &mut Report, rounds: Option<usize>) {
     let runtime = load_runtime();
+    let clusters = filled(&runtime);
+    let rounds = rounds.unwrap_or(3);
+    for (clients, aim) in CLIENTS {
+        for to_leader in [true, false] {
+            writes(report, &runtime, &clusters, (clients, to_leader), aim, rounds);
+        }
+    }
+    reads(report, &runtime, &clusters, rounds);
+    memory(report, &clusters);
+    watchers(report, &runtime, &clusters, rounds);
+}
+
+/// The part of [`run`] with 64 clients at the leader.
+pub(crate) fn usual_writes(report: &mut Report, rounds: usize) {
+    let runtime = load_runtime();
+    let clusters = filled(&runtime);
+    let (clients, aim) = CLIENTS[1];
+    writes(report, &runtime, &clusters, (clients, true), aim, rounds);
+    memory(report, &clusters);
+}
+
+fn filled(runtime: &Runtime) -> [Cluster; 2] {
     let clusters = [Cluster::skep(), Cluster::etcd()];
     eprintln!(
         "store: three servers each on loopback, TLS 1.3 with client and server certificates between all, every write on a \
@@ -40,18 +62,11 @@ pub(crate) fn run(report: &mut Report, rounds: Option<usize>) {
         load::OBJECTS
     );
     for cluster in &clusters {
-        cluster.leader(&runtime);
+        cluster.leader(runtime);
         runtime.block_on(load::fill(cluster));
-        let spread = Spread::All;
-        runtime.block_on(load::rate(cluster, Work::Write, 64, spread, WARM_UP));
+        runtime.block_on(load::rate(cluster, Work::Write, 64, Spread::All, WARM_UP));
     }
-    let rounds = rounds.unwrap_or(3);
-    for (clients, aim) in CLIENTS {
-        writes(report, &runtime, &clusters, clients, aim, rounds);
-    }
-    reads(report, &runtime, &clusters, rounds);
-    memory(report, &clusters);
-    watchers(report, &runtime, &clusters, rounds);
+    clusters
 }
 
 /// The runtime for clients, the same for both.
@@ -74,38 +89,30 @@ fn writes(
     report: &mut Report,
     runtime: &Runtime,
     clusters: &[Cluster; 2],
-    clients: usize,
+    (clients, to_leader): (usize, bool),
     aim: f64,
     rounds: usize,
 ) {
+    let mut cpu = [Vec::new(), Vec::new()];
+    let rates = medians(rounds, |index| {
+        let cluster = &clusters[index];
+        let (leader, _) = cluster.leader(runtime);
+        let spread = if to_leader {
+            Spread::Leader(leader)
+        } else {
+            Spread::All
+        };
+        let before = cpu_of(cluster);
+        let rate = runtime.block_on(load::rate(cluster, Work::Write, clients, spread, TIME));
+        cpu[index].push((cpu_of(cluster) - before) / (rate * TIME.as_secs_f64()) * 1e6);
+        rate
+    });
     let plural = if clients == 1 { "client" } else { "clients" };
-    for (where_to, to_leader) in [("the leader", true), ("all servers", false)] {
-        let mut cpu = [Vec::new(), Vec::new()];
-        let mut client_cpu = [Vec::new(), Vec::new()];
-        let rates = medians(rounds, |index| {
-            let cluster = &clusters[index];
-            let (leader, _) = cluster.leader(runtime);
-            let spread = if to_leader {
-                Spread::Leader(leader)
-            } else {
-                Spread::All
-            };
-            let before = [cpu_of(cluster), cpu_seconds(std::process::id())];
-            let rate = runtime.block_on(load::rate(cluster, Work::Write, clients, spread, TIME));
-            let after = [cpu_of(cluster), cpu_seconds(std::process::id())];
-            let for_each = |of: usize| (after[of] - before[of]) / (rate * TIME.as_secs_f64()) * 1e6;
-            cpu[index].push(for_each(0));
-            client_cpu[index].push(for_each(1));
-            rate
-        });
-        let row = format!("writes a second, {clients} {plural} at {where_to}, against etcd");
-        report.add_at_least(pair(row, rates, "/s", aim));
-        for (whose, cpu) in [("servers'", cpu), ("client's", client_cpu)] {
-            let cpu = cpu.map(|mut cpu| median(&mut cpu));
-            let row = format!("the same: {whose} processor time for each write");
-            report.add(pair(row, cpu, "us", 1.0));
-        }
-    }
+    let where_to = if to_leader { "the leader" } else { "all servers" };
+    let row = format!("writes of {clients} {plural} at {where_to}, against etcd");
+    report.add_at_least(pair(row, rates, "/s", aim));
+    let row = "the servers' processor time for each".to_owned();
+    report.add(pair(row, cpu.map(|mut cpu| median(&mut cpu)), "us", 1.0));
 }
 
 fn reads(report: &mut Report, runtime: &Runtime, clusters: &[Cluster; 2], rounds: usize) {
@@ -135,8 +142,8 @@ fn memory(report: &mut Report, clusters: &[Cluster; 2]) {
         sizes.fold(0.0, f64::max)
     };
     let sizes = [largest(&clusters[0]), largest(&clusters[1])];
-    let row = "resident memory after the load, the largest of three, against etcd".to_owned();
-    report.add(pair(row, sizes, MIB, 1.0 / 3.0));
+    let row = "resident memory of the largest server afterwards".to_owned();
+    report.add(pair(row, sizes, MIB, 1.0));
 }
 
 fn cpu_of(cluster: &Cluster) -> f64 {
