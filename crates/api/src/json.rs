@@ -8,6 +8,9 @@ use crate::{
     PodStatus, PodTemplateSpec, Volume,
 };
 
+/// A buffer of this size holds the JSON of most objects without growing.
+pub const USUAL_JSON_BYTES: usize = 4096;
+
 /// `serde_json::from_value`, compiled once in this crate. Every [`Resource`](crate::Resource) has it.
 pub trait FromValue: Sized {
     /// Decodes without schema check, defaults or validation.
@@ -47,7 +50,9 @@ macro_rules! to_json {
             /// The compact JSON.
             #[inline(never)]
             pub fn to_json(&self) -> Vec<u8> {
-                serde_json::to_vec(self).expect("objects hold nothing that JSON cannot hold")
+                let mut json = Vec::with_capacity(USUAL_JSON_BYTES);
+                serde_json::to_writer(&mut json, self).expect("objects hold nothing that JSON cannot hold");
+                json
             }
         })*
     };

@@ -79,7 +79,7 @@ pub use field_selector::{FieldSelector, ParseFieldSelectorError};
 pub use index_set::{IndexSet, ParseIndexSetError};
 pub use int_or_string::IntOrString;
 pub use ipv6::{Ipv6Prefix, ParseIpv6PrefixError, PrimaryFamily};
-pub use json::FromValue;
+pub use json::{FromValue, USUAL_JSON_BYTES};
 pub use key::ObjectKey;
 pub use kind::{CustomKind, Description as KindDescription};
 pub use kinds::*;

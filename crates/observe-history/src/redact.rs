@@ -23,10 +23,10 @@ pub(crate) fn document(object: &Object) -> String {
 /// diff names their keys.
 pub(crate) fn previous_document(object: &Object, next: &Object) -> String {
     let json = match (object, next) {
-        (Object::Secret(secret), Object::Secret(next)) => serde_json::to_string(&redacted(secret, next)),
-        _ => serde_json::to_string(object),
+        (Object::Secret(secret), Object::Secret(next)) => redacted(secret, next).to_json(),
+        _ => object.to_json(),
     };
-    json.expect("objects hold nothing that JSON cannot hold")
+    String::from_utf8(json).expect("JSON is UTF-8")
 }
 
 fn redacted(secret: &Secret, next: &Secret) -> Object {

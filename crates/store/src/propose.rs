@@ -251,7 +251,7 @@ fn read_back(json: &Bytes) -> Entry {
 }
 
 fn written(entry: &Entry) -> Bytes {
-    serde_json::to_vec(entry)
-        .expect("entries hold nothing that JSON cannot hold")
-        .into()
+    let mut json = Vec::with_capacity(skep_api::USUAL_JSON_BYTES);
+    serde_json::to_writer(&mut json, entry).expect("entries hold nothing that JSON cannot hold");
+    json.into()
 }
