@@ -9,7 +9,7 @@ use skep_api::{
 use super::{
     Desired, Observed, Role, Run, backoff, resize,
     restart::{ends_round, exit_code, is_between_rounds, is_restarted, round},
-    sandbox::is_present,
+    sandbox::{is_present, was_cut_off},
 };
 
 /// The next action for a container.
@@ -100,6 +100,10 @@ pub(super) fn next<'a>(
     if !(own_policy(desired, container).allows(well, run.attempt) || was_interrupted(desired, observed, run))
     {
         return Next::Over { well };
+    }
+    // Power cuts are no crashes: otherwise each one would double the wait after the next.
+    if was_cut_off(desired, observed, run) {
+        return Next::Start { attempt, crashes: 0 };
     }
     after_backoff(run, attempt, now)
 }

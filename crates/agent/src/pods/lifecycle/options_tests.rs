@@ -59,6 +59,20 @@ fn a_reboot_starts_only_what_was_running() {
 }
 
 #[test]
+fn power_cuts_in_a_row_cause_no_back_off() {
+    let mut story = running(&json!("always"));
+    for cuts in 1..=4 {
+        reboot(story.exits("web", 255)).observed.boot = format!("boot {cuts}");
+        story.settle();
+        let status = &story.observed.status.container_statuses[0];
+        assert_eq!(
+            (status.restart_count, status.state.running.is_some()),
+            (cuts, true)
+        );
+    }
+}
+
+#[test]
 fn a_completed_container_does_not_run_again_when_it_is_pruned() {
     let mut story = running(&json!("never"));
     story.exits("web", 0).settle();

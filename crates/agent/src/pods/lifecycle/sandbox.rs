@@ -20,3 +20,8 @@ pub(super) fn is_present(desired: &Desired, observed: &Observed, run: &Run) -> b
     (run.sandbox.is_empty() || run.sandbox == sandbox(desired, observed))
         && run.round >= round(desired, observed)
 }
+
+/// True if the run's sandbox was lost in a reboot, or while no agent watched it.
+pub(super) fn was_cut_off(desired: &Desired, observed: &Observed, run: &Run) -> bool {
+    !is_present(desired, observed, run) && (run.ended_unseen || !needs_holder(&desired.pod))
+}
