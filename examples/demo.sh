@@ -181,7 +181,7 @@ cat <<TEXT
   skep events -n production                             what happened
   skep resolve api-gateway-service -n production        what a name stands for in a pod
   skep stack logs hello                                 what the stack writes
-  skep --help                                           everything else
+  skep --help all                                       everything else
 
 On a machine of your own: \`skep up\` as root, then \`skep apply -f examples/api-gateway.yaml -f examples/api-gateway-network.yaml\`.
 TEXT

@@ -91,7 +91,7 @@ impl Cli {
         let command = Self::grouped();
         let words = skep_cli::translate_compose_line(&command, std::env::args_os().collect())?;
         let words = flags::plain(&command, words);
-        let matches = command.try_get_matches_from(words)?;
+        let matches = help::for_line(command, &words).try_get_matches_from(words)?;
         Self::from_arg_matches(&matches)
     }
 
@@ -176,6 +176,7 @@ mod tests {
             "plan -f a.yaml --validate=warn",
             "plan --rebalance",
             "up --scoring bin-pack --rebalance --rebalance-at-once 3",
+            "up --heartbeat-interval 500ms",
             "apply -f a.yaml --check-revision 5f2c",
             "drain n1 n2 --timeout 5m --ignore-daemonsets --delete-emptydir-data --force --grace-period=0",
             "drain -l rack=7 --pod-selector app=web --disable-eviction --start-first=false --dry-run=server",

@@ -10,7 +10,9 @@ type Commands = Vec<(Vec<String>, Vec<Flag>)>;
 
 /// Every command of the release with its flags, from its own help.
 fn commands(program: &Path, path: &[String], found: &mut Commands) {
-    let help = Command::new(program).args(path).arg("--help").output();
+    let has_short_help = path.is_empty() || path == ["up"];
+    let words = ["--help"].into_iter().chain(has_short_help.then_some("all"));
+    let help = Command::new(program).args(path).args(words).output();
     let help = String::from_utf8(help.expect("the release runs").stdout).expect("text");
     let mut flags = Vec::new();
     let mut inner = Vec::new();

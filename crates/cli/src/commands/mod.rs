@@ -180,7 +180,6 @@ pub(crate) enum Command {
     Autoscale(Box<autoscale::AutoscaleArgs>),
     /// Change images, variables and resources in pod templates
     Set(set::SetArgs),
-    /// Simulate a cluster from a scenario
     Sim(sim::SimArgs),
     /// Upgrade skep on all servers and nodes from a bundle
     Upgrade(upgrade::UpgradeArgs),

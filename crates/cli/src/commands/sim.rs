@@ -21,6 +21,7 @@ use crate::{
 /// Arguments of `skep sim`.
 #[derive(Args, Debug)]
 #[command(
+    about = "Simulate a cluster from a scenario",
     long_about = "\
 Simulate a whole cluster.
 

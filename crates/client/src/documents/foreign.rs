@@ -96,9 +96,7 @@ fn other_file(origin: &str, document: &Value) -> Option<String> {
             "is a Helm chart, from which manifests are made: `helm template {directory} | skep apply -f -`"
         ))
     } else if is_compose {
-        Some(
-            "is a Compose file: `skep stack deploy` runs it, `skep convert` makes manifests of it".to_owned(),
-        )
+        Some("is a Compose file: `skep stack up` runs it, `skep convert` makes manifests of it".to_owned())
     } else {
         None
     }
@@ -145,7 +143,7 @@ mod tests {
     #[test]
     fn files_of_other_programs_are_recognized() {
         expect![[r#"
-            compose.yaml: is a Compose file: `skep stack deploy` runs it, `skep convert` makes manifests of it
+            compose.yaml: is a Compose file: `skep stack up` runs it, `skep convert` makes manifests of it
             app/kustomization.yaml: is a kustomization, from which manifests are made: `skep apply -k app`
             x.yaml: is a kustomization, from which manifests are made: `skep apply -k .`
             shop/Chart.yaml: is a Helm chart, from which manifests are made: `helm template shop | skep apply -f -`

@@ -89,7 +89,7 @@ impl Converter<'_> {
                 format!("each node has its own {path}: create it there"),
             );
         } else if node.is_none() {
-            let message = format!("{path} has to be on the service's node: `skep stack deploy` sees to that");
+            let message = format!("{path} has to be on the service's node: `skep stack up` sees to that");
             self.report.warn(&entry.node.at, message);
         }
         self.output.mounts_directory = true;

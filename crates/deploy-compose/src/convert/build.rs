@@ -11,7 +11,7 @@ impl Converter<'_> {
         let image = self.project.image(service.key);
         if node["build"].is_set() {
             let message = format!(
-                "only `skep stack deploy` builds: build the image {image}, and copy it with `skep image push {image}`"
+                "only `skep stack up` builds: build the image {image}, and copy it with `skep image push {image}`"
             );
             self.report.warn(&node["build"].at, message);
         }

@@ -44,7 +44,7 @@ fn mistakes_in_a_service_are_located_and_explained() {
         compose.yaml:2:31: error: services.web.ports: port 80 is already published by `web`: choose another one
         compose.yaml:2:40: error: services.web.ports: more than the limit of 1024 ports: write `network_mode: host` instead
         compose.yaml:2:11: error: services.web.ports: the old pod holds this port of its node, so the new one cannot start first: write `order: stop-first`, or publish it without `mode: host` and address
-        compose.yaml:2:23: warning: services.web.volumes: /data has to be on the service's node: `skep stack deploy` sees to that
+        compose.yaml:2:23: warning: services.web.volumes: /data has to be on the service's node: `skep stack up` sees to that
         compose.yaml:2:13: error: services.web.volumes: unknown volume `dta`: did you mean `data`?
         compose.yaml:2:36: error: services.web.volumes: `c` is not an absolute path in the container: begin it with `/`
         compose.yaml:2:13: error: services.web.volumes: `C:\data` is a Windows path: write a named volume, or a path on the nodes
@@ -57,7 +57,7 @@ fn mistakes_in_a_service_are_located_and_explained() {
         compose.yaml:2:38: error: services.web.deploy.placement.constraints: `node.role = manager` is not a constraint: write it like node.labels.disk == ssd, or with !=
         compose.yaml:2:13: error: services.web.cap_add: `FLY` is not a capability: write one such as NET_ADMIN
         compose.yaml:2:3: error: services.web.command: has a no-break space, as web pages do: replace it by a blank, or write the command as a list
-        compose.yaml:2:3: warning: services.web.build: only `skep stack deploy` builds: build the image web, and copy it with `skep image push web`
+        compose.yaml:2:3: warning: services.web.build: only `skep stack up` builds: build the image web, and copy it with `skep image push web`
         compose.yaml:2:35: warning: the variable A is not set, and is taken as empty: set it in .env, or write `$$` for a dollar sign
     "#]].assert_eq(&cases.map(|keys| web(keys).report()).concat());
 }
@@ -81,7 +81,7 @@ fn mistakes_in_a_file_are_located_and_explained() {
         compose.yaml:1:1: error: this is a manifest, not a Compose file: use `skep apply -f`
         compose.yaml:2:2: error: invalid YAML: the line is indented with a tab: use spaces
         compose.yaml:2:1: error: the line has no-break spaces or the like, as web pages do: replace them by plain blanks
-        compose.yaml:1:18: warning: services.web.build: only `skep stack deploy` builds: build the image web, and copy it with `skep image push web`
+        compose.yaml:1:18: warning: services.web.build: only `skep stack up` builds: build the image web, and copy it with `skep image push web`
         compose.yaml:1:12: error: services.a_b: `a_b` and `a-b` both become `a-b`: rename one of them
         compose.yaml:2:18: error: volumes.a-b: something else also becomes the PersistentVolumeClaim `a-b`: rename one of them
         compose.yaml:1:39: error: services.a.depends_on.b: the profile of `b` is not enabled: pass --profile, or write `required: false` under `depends_on`

@@ -51,7 +51,7 @@ impl<'a> Draft<'a> {
         check_is_not_pulled(self.app)?;
         ensure!(
             !self.lacks_files(),
-            "this release has not kept its files: run `skep stack deploy` in the project's directory once, or upload them"
+            "this release has not kept its files: run `skep stack up` in the project's directory once, or upload them"
         );
         Ok(())
     }

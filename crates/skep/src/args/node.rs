@@ -146,7 +146,7 @@ pub(crate) struct NodeArgs {
     /// CPUs reserved for the system, such as 0-1; containers without exclusive CPUs can still use them
     #[arg(long, value_name = "CPUS", help_heading = DEVICES)]
     reserved_cpus: Option<CpuList>,
-    /// Hard eviction thresholds, such as memory.available<100Mi,nodefs.available<10%; none disables them. They replace
+    /// Hard eviction thresholds, such as memory.available<100Mi,nodefs.available<10%; none disables them. They replace all defaults
     /// [default: memory.available<100Mi, 10% of nodefs.available and imagefs.available, 5% of nodefs.inodesFree,
     /// imagefs.inodesFree and pid.available]
     #[arg(long, value_name = "THRESHOLDS", help_heading = PRESSURE)]

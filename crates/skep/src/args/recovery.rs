@@ -1,4 +1,4 @@
-//! The flags of `skep server` and `skep up` for backups and repairs.
+//! The flags of `skep server` and `skep up` for failovers, backups and repairs.
 
 use std::time::Duration;
 
@@ -8,6 +8,9 @@ use skep_server::{BackupConfig, ServerConfig};
 
 #[derive(Args, Clone, Debug)]
 pub(crate) struct RecoveryArgs {
+    /// Interval between the leader's heartbeats, the same for all servers; timeouts grow by themselves on slow disks or links [default: 100ms]
+    #[arg(long, value_name = "DURATION", value_parser = heartbeat_interval)]
+    heartbeat_interval: Option<Duration>,
     /// Interval between backups of the state to DATA-DIR/server/backups; 0 disables them
     #[arg(long, value_name = "DURATION", value_parser = duration::parse, default_value = "1h")]
     backup_interval: Duration,
@@ -25,6 +28,17 @@ impl RecoveryArgs {
             interval: self.backup_interval,
             keep: self.backups_kept,
         });
+        config.heartbeat = self.heartbeat_interval;
         config.controllers = !self.no_controllers;
     }
+}
+
+/// With more than a second, agents would give up on their servers during an election.
+fn heartbeat_interval(text: &str) -> Result<Duration, String> {
+    let interval = duration::parse(text)?;
+    let allowed = Duration::from_millis(50)..=Duration::from_secs(1);
+    allowed
+        .contains(&interval)
+        .then_some(interval)
+        .ok_or_else(|| "must be between 50ms and 1s".to_owned())
 }

@@ -1,22 +1,60 @@
-//! The list of commands in the help, grouped like kubectl's.
+//! The help of `skep` and `skep up`: one screen at first, and everything after the word `all`.
 
-use std::fmt::Write;
+use std::{ffi::OsString, fmt::Write};
 
-/// The first heading; the example follows its commands.
-const DAILY: &str = "Daily commands";
+use clap::Command;
 
-const EXAMPLE: &str = "\
-Example, while `skep up` runs:
-  skep stack deploy -c compose.yaml --wait shop
-  skep get pods -n shop
-  skep stack logs shop web
+/// The commands of the first screen.
+const FIRST_COMMANDS: [&str; 13] = [
+    "up",
+    "install",
+    "invite",
+    "stack",
+    "apply",
+    "app",
+    "status",
+    "get",
+    "describe",
+    "logs",
+    "backup",
+    "upgrade",
+    "dashboard",
+];
 
+const AFTER_COMMANDS: &str = "
+Example, in a Compose project while `skep up` runs:
+  skep stack up --wait
+
+`skep COMMAND --help` explains a command. `skep --help all` lists all of them.
+";
+
+const UP: &str = "\
+Run a cluster on this machine, or join one
+
+Usage: skep up [OPTIONS]
+
+  --data-dir DIR       Data directory [default: /var/lib/skep]
+  --node-name NAME     Name of the node [default: the host name]
+  --advertise ADDRESS  The address at which other machines reach this server
+  --label KEY=VALUE    Label of the node; can be repeated
+  --pod-cidr CIDR      Addresses of pods [default: 10.244.0.0/16]
+  --service-cidr CIDR  Addresses of Services, for good [default: 10.96.0.0/12]
+  --no-ingress         Leave the ports 80 and 443 to another program
+
+`sudo skep up` needs no option. It writes the client's config to ~/.skep/config.
+Ctrl-C stops skep, and containers keep running.
+
+  skep install up      Run it as a service, with the same options
+  skep invite          Print the line with which another machine joins
+  skep reset           Remove everything, once skep has stopped
+
+`skep up --help all` lists all options.
 ";
 
 /// Commands by heading of the help. A test compares it with the commands.
 pub(super) const GROUPS: [(&str, &[&str]); 8] = [
     (
-        DAILY,
+        "Daily commands",
         &[
             "up",
             "apply",
@@ -109,27 +147,32 @@ pub(super) const GROUPS: [(&str, &[&str]); 8] = [
     ),
 ];
 
-pub(super) fn by_group(command: &clap::Command) -> String {
-    let mut text = String::new();
-    for (title, names) in GROUPS {
-        let present: Vec<_> = names
-            .iter()
-            .filter_map(|name| command.get_subcommands().find(|sub| sub.get_name() == *name))
-            .collect();
-        if present.is_empty() {
-            continue;
-        }
-        writeln!(text, "{title}:").expect("a string takes all text");
-        for sub in present {
-            let about = sub.get_about().map_or_default(ToString::to_string);
-            writeln!(text, "  {:<14} {about}", sub.get_name()).expect("a string takes all text");
-        }
-        text.push('\n');
-        if title == DAILY {
-            text.push_str(EXAMPLE);
-        }
+/// Gives `skep` and `skep up` their short help, unless the line asks for all.
+pub(super) fn for_line(command: Command, words: &[OsString]) -> Command {
+    let asks_for_all = |pair: &[OsString; 2]| (pair[0] == "--help" || pair[0] == "-h") && pair[1] == "all";
+    if words.array_windows().any(asks_for_all) {
+        return command;
     }
-    text.truncate(text.trim_end().len());
+    let about = command.get_about().map_or_default(ToString::to_string);
+    let commands = lines(&command, &FIRST_COMMANDS);
+    command
+        .override_help(format!(
+            "{about}\n\nUsage: skep COMMAND\n\n{commands}{AFTER_COMMANDS}"
+        ))
+        .mut_subcommand("up", |up| up.override_help(UP))
+}
+
+pub(super) fn by_group(command: &Command) -> String {
+    let groups = GROUPS.map(|(title, names)| format!("{title}:\n{}", lines(command, names)));
+    groups.join("\n").trim_end().to_owned()
+}
+
+fn lines(command: &Command, names: &[&str]) -> String {
+    let mut text = String::new();
+    for sub in names.iter().filter_map(|name| command.find_subcommand(name)) {
+        let about = sub.get_about().map_or_default(ToString::to_string);
+        writeln!(text, "  {:<14} {about}", sub.get_name()).expect("a string takes all text");
+    }
     text
 }
 
@@ -141,10 +184,57 @@ mod tests {
     use super::*;
     use crate::cli::Cli;
 
+    fn help(line: &str) -> String {
+        let words = Vec::from_iter(line.split(' ').map(OsString::from));
+        let command = for_line(Cli::grouped().term_width(100), &words);
+        command.try_get_matches_from(words).unwrap_err().to_string()
+    }
+
     #[test]
-    fn help_lists_the_commands_by_group() {
-        let help = Cli::grouped().term_width(100).render_help().to_string();
-        expect_file![concat!(env!("CARGO_MANIFEST_DIR"), "/src/cli/help.txt")].assert_eq(&help);
+    fn the_word_all_lists_the_commands_by_group() {
+        expect_file![concat!(env!("CARGO_MANIFEST_DIR"), "/src/cli/help.txt")]
+            .assert_eq(&help("skep --help all"));
+        assert!(help("skep up -h all").contains("--oidc-issuer-url"));
+    }
+
+    #[test]
+    fn the_first_help_fits_a_screen() {
+        for line in [
+            "skep",
+            "skep -h",
+            "skep --help",
+            "skep up -h",
+            "skep -n a up --help",
+        ] {
+            let text = help(line);
+            assert!(
+                text.lines().count() <= 24 && text.contains("--help all"),
+                "{line}:\n{text}"
+            );
+            assert!(text.lines().all(|row| row.len() <= 100), "{line}:\n{text}");
+        }
+        let listed = lines(&Cli::command(), &FIRST_COMMANDS);
+        assert_eq!(listed.lines().count(), FIRST_COMMANDS.len());
+    }
+
+    #[test]
+    fn the_short_help_of_up_has_real_flags_and_defaults() {
+        let root = Cli::command();
+        let up = root.find_subcommand("up").unwrap();
+        for row in UP.lines().filter_map(|row| row.strip_prefix("  --")) {
+            let name = row.split(' ').next();
+            let flag = up
+                .get_arguments()
+                .find(|flag| flag.get_long() == name)
+                .expect(row);
+            let defaults = format!("{:?} {}", flag.get_default_values(), flag.get_help().unwrap());
+            if let Some((_, default)) = row.split_once("[default: ") {
+                assert!(
+                    defaults.contains(default.trim_end_matches(']')),
+                    "{row}: {defaults}"
+                );
+            }
+        }
     }
 
     #[test]

@@ -8,7 +8,7 @@ use super::{Cli, help::GROUPS};
 const INTRODUCTION: &str = "\
 # Commands and flags
 
-These pages are generated from the program. `skep COMMAND --help` and `man skep-COMMAND` also show examples.
+These pages are generated from the program. `skep COMMAND --help` and `man skep-COMMAND` also show examples. Where several commands do one job, [one is recommended](other-ways.md).
 
 ";
 

@@ -7,10 +7,9 @@ pub(crate) mod run;
 mod status;
 mod unlock;
 
-use std::{net::SocketAddr, path::PathBuf, process::ExitCode, time::Duration};
+use std::{net::SocketAddr, path::PathBuf, process::ExitCode};
 
 use clap::{Args, Subcommand};
-use skep_api::duration;
 use skep_client::Context;
 use skep_pki::tpm::Scope;
 
@@ -108,9 +107,6 @@ struct RunArgs {
     /// Vote, but hand the lead on, and serve no agents: the third server of two machines
     #[arg(long, conflicts_with_all = ["init", "learner"])]
     witness: bool,
-    /// Interval between the leader's heartbeats, the same for all servers; timeouts grow by themselves on slow disks or links [default: 100ms]
-    #[arg(long, value_name = "DURATION", value_parser = heartbeat_interval)]
-    heartbeat_interval: Option<Duration>,
     /// How the network is set up; the same for all servers.
     #[command(flatten)]
     network: NetworkArgs,
@@ -169,14 +165,4 @@ impl ServerArgs {
     pub(crate) fn is_daemon(&self) -> bool {
         self.action.is_none()
     }
-}
-
-/// With more than a second, agents would give up on their servers during an election.
-fn heartbeat_interval(text: &str) -> Result<Duration, String> {
-    let interval = duration::parse(text)?;
-    let allowed = Duration::from_millis(50)..=Duration::from_secs(1);
-    allowed
-        .contains(&interval)
-        .then_some(interval)
-        .ok_or_else(|| "must be between 50ms and 1s".to_owned())
 }

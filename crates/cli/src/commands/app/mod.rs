@@ -26,7 +26,7 @@ Examples:
   skep app diff shop
   skep app rollback shop
 
-`skep bundle install`, `skep chart`, `skep stack deploy` and `skep fleet apply` each leave an application.")]
+`skep bundle install`, `skep chart`, `skep stack up` and `skep fleet apply` each leave an application.")]
 pub(crate) struct AppArgs {
     #[command(subcommand)]
     action: Action,

@@ -39,12 +39,11 @@ In a project's directory, as with `docker compose`:
   skep stack logs -f web
   skep stack exec -u www-data web sh
   skep stack pull && skep stack up
+  skep stack down
 
 From anywhere, with the stack's name:
-  skep stack deploy -c compose.yaml --wait shop
   skep stack services shop
-  skep stack run --rm shop web ./migrate
-  skep stack rm shop")]
+  skep stack run --rm shop web ./migrate")]
 pub(crate) struct StackArgs {
     #[command(flatten)]
     locator: Locator,

@@ -52,7 +52,7 @@ pub(super) fn check(ctx: &Context, site: &Site, live: &[Item], wanted: &[Item]) 
         };
         match new {
             Some(new) if new != old => bail!(
-                "{service} has its {path} in {data}, and would start without that data; nothing was changed: keep the mount as it is, or move the data and run `skep stack deploy`"
+                "{service} has its {path} in {data}, and would start without that data; nothing was changed: keep the mount as it is, or move the data and run `skep stack up`"
             ),
             // The plan names the services that write to the same data.
             None if after.values().any(|new| new == old) => {}

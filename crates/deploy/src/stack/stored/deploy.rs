@@ -225,7 +225,7 @@ async fn workloads(ctx: &Context, stack: &str) -> anyhow::Result<Vec<Item>> {
             .iter()
             .filter_map(Item::template)
             .all(|template| template.metadata.annotations.contains_key(CONTAINER_OPTIONS)),
-        "the stack has pods of skep 0.4 or earlier, whose data may end with them: run `skep stack deploy` in its directory"
+        "the stack has pods of skep 0.4 or earlier, whose data may end with them: run `skep stack up` in its directory"
     );
     Ok(workloads)
 }
@@ -281,7 +281,7 @@ fn built_images(
             Some(image) => image,
             None if build.is_named => build.image.clone(),
             None => bail!(
-                "{services} has `build`, and a server builds no images: name an `image`, or run `skep stack deploy` where the sources are"
+                "{services} has `build`, and a server builds no images: name an `image`, or run `skep stack up` where the sources are"
             ),
         };
         ctx.note(format_args!("nothing is built here: {services} runs {image}"));

@@ -72,7 +72,6 @@ fn config(args: &RunArgs, directory: &Path) -> ServerConfig {
     args.history.apply(&mut config);
     args.recovery.apply(&mut config);
     config.history.take_if(|_| args.witness);
-    config.heartbeat = args.heartbeat_interval;
     config
 }
 
