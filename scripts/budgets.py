@@ -1,4 +1,4 @@
-"""Fails when the build grows back: docs/decisions/0043-one-build-and-tiers.md
+"""Fails when the build grows back: docs/develop/testing.md#budgets
 
 Raise a bound on purpose, in the commit that needs it, and say why there.
 """

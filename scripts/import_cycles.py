@@ -1,4 +1,4 @@
-"""Fails if files of a crate import each other in a circle: docs/decisions/0044-crates-in-families.md
+"""Fails if files of a crate import each other in a circle: docs/develop/architecture.md#layers
 
 Reads paths as text, and follows re-exports to the file that defines an item. Tests, and calls of methods, do not count.
 """

@@ -2,7 +2,7 @@
 
 use std::{env, fs, path::PathBuf, process::Command};
 
-/// Fold identical functions, and pack relocations: docs/decisions/0015-small-at-rest.md
+/// Fold identical functions, and pack relocations: docs/develop/tuning.md#idle-memory-and-program-size
 const FOR_SIZE: [&str; 2] = ["-Wl,--icf=all", "-Wl,-z,pack-relative-relocs"];
 
 /// Succeeds only if its pointer has been relocated.

@@ -100,6 +100,31 @@ fn the_contents_list_every_page_for_users() {
 }
 
 #[test]
+fn the_written_pages_stay_short() {
+    let reference = root().join("docs/reference");
+    let generated = [
+        "commands",
+        "commands.md",
+        "findings.md",
+        "grpc-api.md",
+        "ingress-annotations.md",
+        "marks.md",
+    ];
+    let mut pages = pages_in(&root().join("docs"), true);
+    pages.retain(|page| {
+        !generated
+            .iter()
+            .any(|path| page.starts_with(reference.join(path)))
+    });
+    let words_of = |page| fs::read_to_string(page).unwrap().split_whitespace().count();
+    let words: usize = pages.iter().map(words_of).sum();
+    assert!(
+        words <= 90_000,
+        "the manual has {words} words: cut as many as you add"
+    );
+}
+
+#[test]
 fn missing_files_and_headings_do_not_resolve() {
     let readme = root().join("README.md");
     assert!(resolves(&readme, "#skep"));

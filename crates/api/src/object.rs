@@ -84,7 +84,7 @@ struct Document<'a> {
 }
 
 /// The body is type-erased, so that a format does not compile an encoder for every type of every kind:
-/// docs/decisions/0028-one-encoder-for-objects.md
+/// docs/develop/tuning.md#one-encoder
 impl Serialize for Object {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let document = Document {

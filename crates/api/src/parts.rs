@@ -1,6 +1,6 @@
 //! [`Parts`]: interns the parts of objects, so that equal ones are in memory once. No value changes.
 //!
-//! docs/decisions/0055-equal-parts-are-shared.md
+//! docs/develop/tuning.md#shared-parts
 
 use std::{
     any::Any,

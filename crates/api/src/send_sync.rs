@@ -3,7 +3,7 @@
 /// Declares types to be `Send` and `Sync`. The build of the crate's own tests has the compiler prove it instead, so the crate
 /// needs unit tests, and the types must have the same fields there.
 ///
-/// rustc walks all fields of a type anew for most futures that hold it: docs/decisions/0043-one-build-and-tiers.md
+/// rustc walks all fields of a type anew for most futures that hold it: docs/develop/testing.md#the-build
 #[macro_export]
 macro_rules! declare_send_sync {
     ($($type:ty),*) => {

@@ -2,7 +2,7 @@
 //!
 //! The key itself encrypts nothing. A session key is derived from it and a random salt, and encrypts up to a million times;
 //! the salt precedes the data. Random nonces under a single key would not suffice: GCM allows 2^32 of them, a few days of a
-//! busy log. The cipher is ring's, which TLS uses as well; docs/decisions/0006-sealed-at-rest.md has the measurements.
+//! busy log. The cipher is ring's, which TLS uses as well; docs/decisions/0006-sealed-at-rest.md has the reasons.
 
 use std::{
     collections::VecDeque,

@@ -1,7 +1,7 @@
 //! Decodes MessagePack as `rmp_serde` writes it with named fields.
 //!
 //! `rmp_serde`'s own decoder compiles every kind of token into the decoder of every type, which made it the largest part of
-//! the program. Here each type gets only the token that it asks for: docs/decisions/0028-one-encoder-for-objects.md
+//! the program. Here each type gets only the token that it asks for: docs/develop/tuning.md#one-encoder
 
 use std::fmt::Display;
 

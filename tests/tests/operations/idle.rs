@@ -12,7 +12,7 @@ fn status(pid: u32, field: &str) -> u64 {
     value.parse().expect("a number")
 }
 
-/// A debug build has about 16 MiB, give or take one; the agent's checkpoint can take 21 MiB more: docs/decisions/0015-small-at-rest.md
+/// A debug build has about 16 MiB, give or take one; the agent's checkpoint can take 21 MiB more: docs/develop/tuning.md#idle-memory-and-program-size
 #[test]
 fn a_machine_on_which_nothing_runs_takes_little_memory_of_its_own() {
     let cluster = Cluster::start();

@@ -1,6 +1,6 @@
 //! [`CompactMap`]: the ordered map of labels, annotations, selectors and resource lists.
 //!
-//! Most of these have a few entries, while the smallest `BTreeMap` has room for eleven: docs/decisions/0053-compact-maps.md
+//! Most of these have a few entries, while the smallest `BTreeMap` has room for eleven: docs/develop/tuning.md#compact-maps
 
 mod iter;
 #[cfg(test)]

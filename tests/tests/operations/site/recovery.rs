@@ -36,6 +36,13 @@ fn a_server_that_was_given_up_and_a_removed_node_come_back() {
 }
 
 #[test]
+fn a_snapshot_file_is_restored() {
+    let site = founded();
+    site.ok(1, "skep snapshot save /mnt/monday.snapshot");
+    follow(&site, "Restore a snapshot file");
+}
+
+#[test]
 fn a_lost_disk_is_replaced() {
     let mut site = with_servers(3);
     with_shop(&site, 2);
