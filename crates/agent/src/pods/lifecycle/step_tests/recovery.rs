@@ -178,12 +178,14 @@ fn init_containers_run_again_after_a_reboot() {
         &expect![[r#"
         -- the machine starts anew
         -- web exits with 137
-        ! BackOff: Back-off restarting failed container web
         EnsureImage fetch#1
         Start fetch#1
-        = Running; fetch running restarts=1 last=(Completed 0); web [CrashLoopBackOff: back-off 10s restarting failed container=web pod=web_default(u1)] restarts=1 last=(Error 137)
+        = Running; fetch running restarts=1 last=(Completed 0); web (Error 137) restarts=1 last=(Error 1)
         -- fetch exits with 0
-        = Running; fetch (Completed 0) ready restarts=1 last=(Completed 0); web [CrashLoopBackOff: back-off 10s restarting failed container=web pod=web_default(u1)] restarts=1 last=(Error 137); again in 10s
+        EnsureImage web#2
+        Start web#2
+        Remove web-2
+        = Running; fetch (Completed 0) ready restarts=1 last=(Completed 0); web running ready restarts=2 last=(Error 137)
     "#]],
     );
 
