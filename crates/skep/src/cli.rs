@@ -90,7 +90,7 @@ impl Cli {
         }
         let command = Self::grouped();
         let words = skep_cli::translate_compose_line(&command, std::env::args_os().collect())?;
-        let words = flags::plain(&command, words);
+        let words = help::without_install(flags::plain(&command, words));
         let matches = help::for_line(command, &words).try_get_matches_from(words)?;
         Self::from_arg_matches(&matches)
     }

@@ -38,7 +38,7 @@ Usage: skep up [OPTIONS]
   --advertise ADDRESS  The address at which other machines reach this server
   --label KEY=VALUE    Label of the node; can be repeated
   --pod-cidr CIDR      Addresses of pods [default: 10.244.0.0/16]
-  --service-cidr CIDR  Addresses of Services, for good [default: 10.96.0.0/12]
+  --service-cidr CIDR  Addresses of Services; they cannot change later [default: 10.96.0.0/12]
   --no-ingress         Leave the ports 80 and 443 to another program
 
 `sudo skep up` needs no option. It writes the client's config to ~/.skep/config.
@@ -149,7 +149,7 @@ pub(super) const GROUPS: [(&str, &[&str]); 8] = [
 
 /// Gives `skep` and `skep up` their short help, unless the line asks for all.
 pub(super) fn for_line(command: Command, words: &[OsString]) -> Command {
-    let asks_for_all = |pair: &[OsString; 2]| (pair[0] == "--help" || pair[0] == "-h") && pair[1] == "all";
+    let asks_for_all = |pair: &[OsString; 2]| is_help(&pair[0]) && pair[1] == "all";
     if words.array_windows().any(asks_for_all) {
         return command;
     }
@@ -160,6 +160,22 @@ pub(super) fn for_line(command: Command, words: &[OsString]) -> Command {
             "{about}\n\nUsage: skep COMMAND\n\n{commands}{AFTER_COMMANDS}"
         ))
         .mut_subcommand("up", |up| up.override_help(UP))
+}
+
+/// `skep install up --help` asks for the options of `up`, and likewise for the other daemons.
+pub(super) fn without_install(mut words: Vec<OsString>) -> Vec<OsString> {
+    let is_daemon = |word: &OsString| matches!(word.to_str(), Some("up" | "server" | "agent"));
+    if words.get(1).is_some_and(|word| word == "install")
+        && let Some(daemon) = words.iter().position(is_daemon)
+        && words[daemon..].iter().any(is_help)
+    {
+        words.drain(1..daemon);
+    }
+    words
+}
+
+fn is_help(word: &OsString) -> bool {
+    word == "--help" || word == "-h"
 }
 
 pub(super) fn by_group(command: &Command) -> String {
@@ -185,7 +201,7 @@ mod tests {
     use crate::cli::Cli;
 
     fn help(line: &str) -> String {
-        let words = Vec::from_iter(line.split(' ').map(OsString::from));
+        let words = without_install(line.split(' ').map(OsString::from).collect());
         let command = for_line(Cli::grouped().term_width(100), &words);
         command.try_get_matches_from(words).unwrap_err().to_string()
     }
@@ -215,6 +231,12 @@ mod tests {
         }
         let listed = lines(&Cli::command(), &FIRST_COMMANDS);
         assert_eq!(listed.lines().count(), FIRST_COMMANDS.len());
+    }
+
+    #[test]
+    fn install_passes_a_request_for_help_on_to_the_daemon() {
+        assert_eq!(help("skep install --tpm up --help"), help("skep up --help"));
+        assert!(help("skep install --help up").contains("--tpm"));
     }
 
     #[test]
