@@ -52,13 +52,18 @@ pub(crate) fn run(report: &mut Report) {
         .benchmarks()
         .into_iter()
         .map(|name| (name, report.markdown(name)));
+    let mut unwritten = String::new();
     for (name, paragraph) in tables.chain([("headline", conditions(start.elapsed()))]) {
         match replaced(&page, name, &paragraph) {
             Some(new) => page = new,
-            None => eprintln!("headline: not written, since {PAGE} has no line `<!-- bench {name} -->`"),
+            None => unwritten.extend(["\n<!-- bench ", name, " -->\n\n", &paragraph]),
         }
     }
     fs::write(path, page).expect("the checkout is writable");
+    assert!(
+        unwritten.is_empty(),
+        "{PAGE} has no place for these: add them by hand\n{unwritten}"
+    );
     eprintln!("headline: wrote {PAGE}");
 }
 
