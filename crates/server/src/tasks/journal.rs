@@ -29,25 +29,36 @@ tokio::task_local! {
 }
 
 /// The journal of a server's process.
-pub(crate) struct Journal(Mutex<Inner>);
+pub(crate) struct Journal {
+    /// Never held during a write: the runtime's threads take it, and a disk that hangs must not stop them.
+    inner: Mutex<Inner>,
+    /// Taken before `inner`.
+    stored: Mutex<Stored>,
+}
 
 /// A step as a line of the journal: task, kind, namespace and name, separated by tabs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Line(String);
 
 struct Inner {
-    file: File,
     /// Identifies the pass that may write; an abandoned one runs on.
     pass: u64,
     /// False during a pass that is kept off the disk.
     is_durable: bool,
-    /// True once a panic is recorded: the controllers must not overwrite it before the process has ended.
-    is_final: bool,
     /// Counts the steps.
     steps: u64,
     running: Line,
     /// The step during which the last processes ended, and their number; until the step has finished once.
     suspect: Option<(u32, Line)>,
+}
+
+/// The file, and its content.
+struct Stored {
+    file: File,
+    running: Line,
+    suspect: Option<(u32, Line)>,
+    /// True once a panic is recorded: the controllers must not overwrite it before the process has ended.
+    is_final: bool,
 }
 
 impl Journal {
@@ -70,18 +81,25 @@ impl Journal {
             .create(true)
             .truncate(false)
             .open(path)?;
-        let inner = Inner {
+        let stored = Stored {
             file,
+            running: Line::default(),
+            suspect: suspect.clone(),
+            is_final: false,
+        };
+        stored.write_running();
+        stored.write_suspect();
+        let inner = Inner {
             pass: 0,
             is_durable: false,
-            is_final: false,
             steps: 0,
             running: Line::default(),
             suspect,
         };
-        inner.write(0, "\n");
-        inner.write_suspect();
-        Ok(Self(Mutex::new(inner)))
+        Ok(Self {
+            inner: Mutex::new(inner),
+            stored: Mutex::new(stored),
+        })
     }
 
     /// The step that has ended the process repeatedly.
@@ -94,13 +112,14 @@ impl Journal {
 
     /// Forgets the crashes, once they are recorded in the cluster.
     pub(super) fn forget_crashes(&self) {
-        self.lock().forget_crashes();
+        self.lock().suspect = None;
+        self.store();
     }
 
     /// Begins a pass and abandons any earlier one. Passes of an idle cluster are not `durable`, so that they wear no disk.
     pub(super) fn begin_pass(&self, durable: bool) -> u64 {
         let mut inner = self.lock();
-        inner.clear();
+        inner.running.0.clear();
         inner.pass += 1;
         inner.is_durable = durable;
         inner.pass
@@ -112,9 +131,8 @@ impl Journal {
             inner.finish_step();
             inner.steps += 1;
             inner.running.set(step);
-            if inner.is_durable {
-                inner.write(0, &inner.running.0);
-            }
+            drop(inner);
+            self.store();
         }
     }
 
@@ -122,7 +140,9 @@ impl Journal {
         let mut inner = self.lock();
         if inner.pass == pass {
             inner.finish_step();
-            inner.clear();
+            inner.running.0.clear();
+            drop(inner);
+            self.store();
         }
     }
 
@@ -133,7 +153,7 @@ impl Journal {
             let next = std::panic::take_hook();
             std::panic::set_hook(Box::new(move |panic| {
                 POLLED
-                    .try_with(|(journal, line)| journal.lock().record_panic(line))
+                    .try_with(|(journal, line)| journal.stored.locked().record_panic(line))
                     .ok();
                 next(panic);
             }));
@@ -141,50 +161,72 @@ impl Journal {
         let mut line = Line::default();
         line.set(step);
         let result = POLLED.scope((self.clone(), line.clone()), work).await;
-        let mut inner = self.lock();
-        if inner.suspects(&line) {
-            inner.forget_crashes();
+        if self.lock().suspects(&line) {
+            self.forget_crashes();
         }
         result
     }
 
-    /// The number of the running step, and the step.
+    /// The number of the running step, and the step. There is none while the file is written, as that time is not the step's.
     pub(super) fn running(&self) -> (u64, Line) {
+        let is_writing = self.stored.try_lock().is_err();
         let inner = self.lock();
-        (inner.steps, inner.running.clone())
+        let step = if is_writing {
+            Line::default()
+        } else {
+            inner.running.clone()
+        };
+        (inner.steps, step)
+    }
+
+    /// Writes the lines that have changed. Blocks.
+    fn store(&self) {
+        let mut stored = self.stored.locked();
+        let inner = self.lock();
+        let running = if inner.is_durable {
+            inner.running.0.as_str()
+        } else {
+            ""
+        };
+        let has_moved = stored.running.0 != running;
+        let has_other_suspect = stored.suspect != inner.suspect;
+        running.clone_into(&mut stored.running.0);
+        stored.suspect.clone_from(&inner.suspect);
+        drop(inner);
+        if has_moved {
+            stored.write_running();
+        }
+        if has_other_suspect {
+            stored.write_suspect();
+        }
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {
-        self.0.locked()
+        self.inner.locked()
     }
 }
 
 impl Inner {
     fn finish_step(&mut self) {
         if self.suspects(&self.running) {
-            self.forget_crashes();
+            self.suspect = None;
         }
     }
 
     fn suspects(&self, line: &Line) -> bool {
         self.suspect.as_ref().is_some_and(|(_, step)| step == line)
     }
+}
 
+impl Stored {
     fn record_panic(&mut self, line: &Line) {
         self.write(0, &line.0);
         self.is_final = true;
     }
 
-    fn forget_crashes(&mut self) {
-        self.suspect = None;
-        self.write_suspect();
-    }
-
-    fn clear(&mut self) {
-        if self.is_durable && !self.running.0.is_empty() {
-            self.write(0, "\n");
-        }
-        self.running.0.clear();
+    fn write_running(&self) {
+        let line = &self.running.0;
+        self.write(0, if line.is_empty() { "\n" } else { line });
     }
 
     fn write_suspect(&self) {
@@ -311,6 +353,34 @@ mod tests {
         }
         process_with_task(directory.path(), true).await;
         assert_eq!(culprit(), Some(Line::of_text("pod-autoscaler\t\t\tuid")));
+    }
+
+    #[tokio::test]
+    async fn a_disk_that_hangs_holds_up_only_the_step_and_is_not_charged_to_it() {
+        let directory = tempfile::tempdir().unwrap();
+        let journal = Arc::new(Journal::open(directory.path()).unwrap());
+        let (release, released) = std::sync::mpsc::channel::<()>();
+        let (hang, hung) = std::sync::mpsc::channel();
+        let disk = journal.clone();
+        std::thread::spawn(move || {
+            let _write = disk.stored.locked();
+            hang.send(()).unwrap();
+            released.recv().ok();
+        });
+        hung.recv().unwrap();
+
+        let pass = journal.begin_pass(true);
+        let own = journal.clone();
+        let step = std::thread::spawn(move || own.begin_step(pass, Step::whole("innocent")));
+        while journal.running().0 == 0 {
+            std::thread::yield_now();
+        }
+        assert_eq!(journal.running(), (1, Line::default()));
+        journal.attribute(Step::whole("task"), async {}).await;
+
+        drop(release);
+        step.join().unwrap();
+        assert_eq!(journal.running(), (1, Line::of_text("innocent")));
     }
 
     #[test]
