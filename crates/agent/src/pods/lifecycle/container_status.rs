@@ -10,7 +10,7 @@ use skep_proto::pod_messages;
 use super::{
     Desired, Failure, NO_DEVICES, Observed, Role, Run, Work, backoff, ephemeral,
     goal::Goal,
-    next::{Next, ended_for_good, is_resumed, next},
+    next::{Next, ended_for_good, is_changed, is_resumed, next},
     plan::Plan,
     resize, restart,
     run::container_id,
@@ -86,7 +86,7 @@ fn of_runs(
     ContainerStatus {
         name: container.name.clone(),
         ready: if role.lasts() {
-            up.ready && !is_doomed(desired, observed, goal, run)
+            up.ready && !is_doomed(desired, observed, container, goal, run)
         } else {
             role.is_init()
                 && !run.was_suspended
@@ -114,14 +114,15 @@ fn of_runs(
 
 /// True if the run's process is dead, or its restart is decided. The engine may take long to report its end, or hang.
 ///
-/// A pod that ends as a whole stays ready by its probes: its endpoints are still `serving`.
-fn is_doomed(desired: &Desired, observed: &Observed, goal: Goal, run: &Run) -> bool {
+/// A pod that ends as a whole stays ready by its probes: its endpoints are still `serving`. So does a run that is being replaced
+/// for a changed spec, as under a kubelet, unless stopping it has failed.
+fn is_doomed(desired: &Desired, observed: &Observed, container: &Container, goal: Goal, run: &Run) -> bool {
     let has_failed = observed
         .probes
         .get(&run.id)
         .is_some_and(|probed| probed.failed.is_some());
-    let is_stopped =
-        observed.stopping.contains_key(&run.id) || observed.failed.contains_key(&Work::Stop(run.id.clone()));
+    let is_stopped = observed.stopping.contains_key(&run.id) && !is_changed(desired, run, container)
+        || observed.failed.contains_key(&Work::Stop(run.id.clone()));
     let goes_on = goal == Goal::Run && desired.suspension.is_none();
     observed.dead.contains(&run.id) || goes_on && (has_failed || is_stopped)
 }

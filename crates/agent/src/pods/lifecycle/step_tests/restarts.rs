@@ -187,7 +187,7 @@ fn only_the_last_dead_run_is_kept() {
 
 #[test]
 fn a_container_that_is_dead_or_to_be_restarted_is_not_ready_while_the_engine_hangs() {
-    let symptoms: [fn(&mut Story); 3] = [
+    let symptoms: [fn(&mut Story); 2] = [
         |story| story.observed.dead = Arc::new([story.id("web")].into()),
         |story| {
             let failed = Probed {
@@ -196,15 +196,27 @@ fn a_container_that_is_dead_or_to_be_restarted_is_not_ready_while_the_engine_han
             };
             story.observed.probes.insert(story.id("web"), failed);
         },
-        |story| story.desired.hashes = Arc::new(BTreeMap::from([("web".to_owned(), "new".to_owned())])),
     ];
     for symptom in symptoms {
         let mut story = one("");
-        story.desired.hashes = Arc::new(BTreeMap::from([("web".to_owned(), "old".to_owned())]));
         assert!(story.settle().observed.status.container_statuses[0].ready);
         story.hangs = true;
         symptom(&mut story);
         let web = &story.settle().observed.status.container_statuses[0];
         assert!(web.state.running.is_some() && !web.ready, "{web:?}");
     }
+}
+
+/// Kubernetes' conformance test of a pod's lifecycle reads the status at this moment.
+#[test]
+fn a_container_stays_ready_while_it_is_stopped_for_another_image() {
+    let mut story = one("");
+    let hashes = |hash: &str| Arc::new(BTreeMap::from([("web".to_owned(), hash.to_owned())]));
+    story.desired.hashes = hashes("old");
+    story.settle();
+    story.hangs = true;
+    story.desired.hashes = hashes("new");
+    let observed = &story.settle().observed;
+    assert_eq!(observed.stopping.len(), 1);
+    assert!(observed.status.container_statuses[0].ready);
 }
