@@ -1,6 +1,10 @@
 //! [`Observed`]: what the judging server knows beside the state.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use skep_api::{ObjectKey, Time};
 use skep_observe_metrics::summary::Space;
@@ -24,6 +28,8 @@ pub struct Observed {
     pub is_joinable: bool,
     /// The latest evidence of each node's agent.
     pub nodes: BTreeMap<String, Sighting>,
+    /// The nodes that have had no session since the state was restored or recovered.
+    pub absent_since_restore: BTreeSet<String>,
     /// The disks of the nodes that have a fresh report of their usage.
     pub node_disks: BTreeMap<String, Option<Space>>,
     /// The volumes of the claims that nodes measure.

@@ -67,13 +67,6 @@ impl Summary {
         let awake: Vec<&Node> = awake_nodes(state).collect();
         let is_ready =
             |node: &Node| NodeCondition::is_true(&node.status.conditions, NodeConditionType::Ready);
-        let is_unready = |pod: &&Pod| {
-            pod.status.phase == PodPhase::Running
-                && !pod.is_ready()
-                && !pod.metadata.is_deleting()
-                && !is_suspended(pod)
-                && Ending::of(pod) != Some(Ending::Completed)
-        };
         let mut summary = Self {
             nodes: counts(state, |node: &Node| {
                 node.metadata
@@ -85,7 +78,7 @@ impl Summary {
             node_health: awake.iter().map(|node| (node.key(), is_ready(node))).collect(),
             engines: EngineGroup::all(state),
             pods: counts(state, pod_group),
-            pods_not_ready: state.list::<Pod>(None).filter(is_unready).count() as u64,
+            pods_not_ready: state.list::<Pod>(None).filter(|pod| is_unready(pod)).count() as u64,
             pods_of_other_schedulers: of_other_schedulers(state),
             namespaces: counts(state, environment),
             deployments: workloads(state, Kind::Deployment),
@@ -103,6 +96,17 @@ impl Summary {
         };
         summary.measure(state, window, &awake, now);
         summary
+    }
+
+    /// Counts the running pods of a silent node as `Unknown`, since their status is only its last report.
+    pub fn note_silence(&mut self, state: &State, node: &str) {
+        for pod in state.pods_on(node).filter(|pod| pod_group(pod) == "Running") {
+            if let Some(running) = self.pods.get_mut("Running") {
+                *running -= 1;
+                *self.pods.entry("Unknown".to_owned()).or_default() += 1;
+                self.pods_not_ready -= u64::from(is_unready(pod));
+            }
+        }
     }
 
     /// Only backups and Certificates, whose cost does not grow with the number of pods.
@@ -161,6 +165,14 @@ fn health<K: Resource>(state: &State, is_healthy: impl Fn(&K) -> bool) -> Health
         .list::<K>(None)
         .map(|object| (object.key(), is_healthy(object)))
         .collect()
+}
+
+fn is_unready(pod: &Pod) -> bool {
+    pod.status.phase == PodPhase::Running
+        && !pod.is_ready()
+        && !pod.metadata.is_deleting()
+        && !is_suspended(pod)
+        && Ending::of(pod) != Some(Ending::Completed)
 }
 
 fn pod_group(pod: &Pod) -> String {

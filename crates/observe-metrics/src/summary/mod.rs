@@ -3,6 +3,7 @@
 mod count;
 mod disks;
 mod engines;
+mod foreign_backup;
 mod plural;
 mod security;
 mod text;
@@ -16,6 +17,7 @@ pub use self::{
     count::{awake_nodes, is_failing, is_suspended},
     disks::Space,
     engines::EngineGroup,
+    foreign_backup::ForeignBackup,
     security::Security,
 };
 
@@ -33,7 +35,8 @@ pub struct Summary {
     /// The nodes that report how they start containers.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub engines: Vec<EngineGroup>,
-    /// By phase; pods that wait for the end of a shutdown count as `NodeShutdown` instead.
+    /// By phase; pods that wait for the end of a shutdown count as `NodeShutdown` instead, and running ones of silent nodes as
+    /// `Unknown`.
     pub pods: Counts,
     /// Running pods that are not ready.
     pub pods_not_ready: u64,

@@ -9,7 +9,8 @@ use std::{
 use skep_api::duration::human;
 
 use super::{
-    Backups, Cost, Counts, Expiry, Health, Security, StoreHealth, Summary, Utilization, plural::counted,
+    Backups, Cost, Counts, Expiry, ForeignBackup, Health, Security, StoreHealth, Summary, Utilization,
+    plural::counted,
 };
 
 impl Display for Summary {
@@ -248,6 +249,13 @@ impl Display for StoreHealth {
 
 impl Display for Backups {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        if let Some(ForeignBackup(name)) = ForeignBackup::in_error(&self.error) {
+            let schedule = &self.schedule;
+            return write!(
+                f,
+                "{schedule} WAITS for a restore or a take-over; the last good one is {name}"
+            );
+        }
         match self.age_seconds.map(Duration::from_secs) {
             Some(age) if self.damaged => write!(
                 f,

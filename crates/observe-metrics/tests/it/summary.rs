@@ -174,3 +174,20 @@ fn a_suspended_pod_does_not_count_as_running() {
         "{text}"
     );
 }
+
+#[test]
+fn the_pods_of_a_silent_node_are_unknown() {
+    let state = state([
+        pod("heard").node("a").ready().object(),
+        pod("ready").node("b").ready().object(),
+        pod("unready").node("b").running().object(),
+        pod("waiting").node("b").object(),
+    ]);
+    let mut summary = Summary::of(&state, &Window::default(), at(0));
+    summary.note_silence(&state, "b");
+    let text = summary.to_string();
+    assert!(
+        text.contains("Pods: 1 running, 1 pending, 0 failed, 2 unknown\n"),
+        "{text}"
+    );
+}

@@ -6,6 +6,7 @@ use skep_api::{
     BackupSchedule, Certificate, ClaimPhase, Condition, Kind, Node, ObjectKey, PersistentVolumeClaim,
     Resource, Time, duration::human,
 };
+use skep_observe_metrics::summary::ForeignBackup;
 use skep_state::State;
 
 use super::{Findings, describe, failing, nodes::is_shut_down};
@@ -77,6 +78,10 @@ fn broken_backups(schedule: &BackupSchedule, servers: &[&str], now: Time) -> Opt
         .last_attempt
         .as_ref()
         .filter(|last| !last.error.is_empty())?;
+    if let Some(foreign) = ForeignBackup::in_error(&failed.error) {
+        let problem = format!("it waits, as {}", foreign.problem());
+        return Some((Code::BackupFailing, problem, ForeignBackup::remedy(name)));
+    }
     Some((
         Code::BackupFailing,
         format!("its last attempt has failed: {}", failed.error),

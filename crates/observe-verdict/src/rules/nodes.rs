@@ -96,7 +96,12 @@ fn readiness(findings: &mut Findings, node: &Node, observed: &Observed, now: Tim
     // A server of 1.0.0 passes on its agents' usage, and no evidence.
     let is_heard = fresh.is_some() || (sighting.is_none() && observed.node_disks.contains_key(name));
     let last_heard = sighting.map(|sighting| before(now, sighting.age));
-    if !node.is_ready() {
+    if !is_heard && observed.absent_since_restore.contains(name) {
+        let problem = format!("node {name} has not reported since the cluster was restored or recovered");
+        let remedy =
+            format!("start skep on it; if it is lost, or has a new disk: skep node remove {name} --yes");
+        findings.add(Code::NodeSilent, node, problem, remedy);
+    } else if !node.is_ready() {
         let changed = ready(node).and_then(|ready| ready.last_transition_time);
         let (code, since) = if is_heard {
             (Code::NodeNotReady, changed)
@@ -160,8 +165,7 @@ fn pressures(findings: &mut Findings, node: &Node, observed: &Observed) {
     if let Some(percent) = disk.and_then(Space::full_percent)
         && !NodeCondition::is_true(conditions, NodeConditionType::DiskPressure)
     {
-        let remedy =
-            "free some space before it evicts pods; `skep volume usage -A` shows the sizes of volumes";
+        let remedy = "free some space on the file system of skep's data directory, before it evicts pods; `skep volume usage -A` shows the sizes of volumes";
         findings.add(
             Code::DiskFilling,
             node,

@@ -71,6 +71,20 @@ fn a_ready_node_is_believed_only_with_fresh_evidence() {
 }
 
 #[test]
+fn a_node_that_a_restored_cluster_has_not_heard_is_to_be_started_or_removed() {
+    let found = with(vec![node("c").not_ready().object()], |observed| {
+        observed.absent_since_restore = ["a", "b", "c"].map(String::from).into();
+        observed.nodes.retain(|name, _| name == "a");
+    });
+    expect![[r#"
+        NodeSilent: node b has not reported since the cluster was restored or recovered
+        NodeSilent: node c has not reported since the cluster was restored or recovered
+    "#]]
+    .assert_eq(&lines(&found));
+    assert!(found[0].remedy.ends_with("skep node remove b --yes"));
+}
+
+#[test]
 fn a_server_that_replicates_is_believed_only_with_fresh_evidence() {
     let found = |seconds| {
         lines(&with(Vec::new(), |observed| {

@@ -6,7 +6,7 @@ use skep_api::{
     Application, BackupSchedule, Certificate, ExternalSecret, Object, ObjectKey, PersistentVolumeClaim,
     ValidatingWebhookConfiguration,
 };
-use skep_observe_metrics::summary::Space;
+use skep_observe_metrics::summary::{ForeignBackup, Space};
 use skep_observe_verdict::{Attention, Observed, Server, Silence, Status, findings};
 use skep_test_kit::{at, config_map, deployment, node};
 
@@ -54,6 +54,18 @@ fn each_finding_has_its_remedy_and_its_code() {
                WorkloadDown deployment/default/web, critical
     "#]]
     .assert_eq(&text(objects, 90_000));
+}
+
+#[test]
+fn a_schedule_that_waits_for_a_restore_says_how_to_go_on() {
+    let error = ForeignBackup("20260101-030000.000").error("nightly");
+    expect![[r#"
+        NEEDS ATTENTION (1)
+          BackupSchedule nightly: it waits, as the repository has the good backup 20260101-030000.000, which this copy of the schedule has not made: the cluster was restored, has gone back to an older disk, or is a clone
+            -> if its data is not back yet: `skep backup restore nightly -A`; if it is the original, and has the data to save: `skep backup now nightly --take-over`; if it is a new one: give it another spec.repository
+               BackupFailing backupschedule/nightly, warning
+    "#]]
+    .assert_eq(&text([schedule("nightly", 89_000, &error)], 90_000));
 }
 
 #[test]

@@ -44,6 +44,11 @@ pub(super) struct Known {
     lineage: String,
 }
 
+/// True if the node has had no session since the store began this lineage.
+pub(crate) fn is_of_former_lineage(node: &Node, lineage: &str) -> bool {
+    Record::of(node).is_some_and(|record| !lineage.starts_with(&record.lineage))
+}
+
 impl Known {
     pub(super) fn of(state: &State, node: Option<&Node>, lineage: &str) -> Self {
         let has_data = |node: &Node| {

@@ -20,6 +20,7 @@ mod wakes;
 use std::sync::Arc;
 
 pub(crate) use copies::Refusals;
+pub(crate) use generation::is_of_former_lineage;
 pub(crate) use greeting::{Greeting, refresh_greeting};
 pub(crate) use session::converse;
 pub(crate) use wakes::{Wakes, wake_sessions};

@@ -10,11 +10,14 @@ mod own_certificates;
 mod record;
 mod testify;
 
-use std::sync::{Arc, Mutex};
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, Mutex},
+};
 
 use skep_api::{Kind, Time};
 use skep_observe_metrics::{Summary, summary::StoreHealth};
-use skep_observe_verdict::{Attention, Finding, History, Status, findings};
+use skep_observe_verdict::{Attention, Code, Finding, History, Status, findings};
 use skep_state::State;
 use skep_sys::Locked;
 use tokio::time::Instant;
@@ -109,6 +112,9 @@ impl Judge {
             let Verdict { state, now, .. } = verdict;
             let mut summary = Summary::of(state, &self.usage.window(), *now);
             verdict.complete(&mut summary);
+            for node in verdict.silent_nodes() {
+                summary.note_silence(state, node);
+            }
             summary.security_warnings = skep_controllers::status_warnings(state);
             let incidents = skep_controllers::incidents::current(state, *now);
             summary.incidents = incidents.iter().map(ToString::to_string).collect();
@@ -127,6 +133,14 @@ impl Verdict {
         for (subject, not_after) in &self.expiries {
             summary.note_expiry(subject.clone(), *not_after, self.now);
         }
+    }
+
+    fn silent_nodes(&self) -> BTreeSet<&str> {
+        let findings = self.findings.iter();
+        let silent = findings.filter(|finding| finding.code == Code::NodeSilent.name());
+        silent
+            .filter_map(|finding| finding.subject.strip_prefix("node/"))
+            .collect()
     }
 
     /// The findings that are not silenced.

@@ -9,7 +9,7 @@ use skep_state::State;
 use skep_store::Role;
 use tokio::time::{Instant, timeout};
 
-use crate::{clock::now, join, replica::Replica, usage::Usage};
+use crate::{agent_sessions::is_of_former_lineage, clock::now, join, replica::Replica, usage::Usage};
 
 const STORE_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -86,8 +86,13 @@ pub(super) fn observe(usage: &Usage, state: &State, roll_call: RollCall, now: Ti
     let window = usage.window();
     let names = state.list::<Node>(None).map(|node| &node.metadata.name);
     let measured = names.filter(|name| window.report(name, now).is_some());
+    let lineage = usage.replica.store.lineage();
+    let absent = state
+        .list(None)
+        .filter(|node| is_of_former_lineage(node, lineage));
     Observed {
         server,
+        absent_since_restore: absent.map(|node| node.metadata.name.clone()).collect(),
         has_quorum: roll_call.read.is_some(),
         servers,
         is_joinable: usage.membership.identity.is_some(),

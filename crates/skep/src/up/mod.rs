@@ -136,6 +136,7 @@ async fn run_server(
             tokio::spawn(readiness::log_changes(
                 ready.socket.clone(),
                 agent.node_name.clone(),
+                agent.server.clone(),
             ));
         }
         let ready = ready.clone();

@@ -6,6 +6,7 @@ use std::{
 };
 
 use serde_json::Value;
+use skep_agent::{ServerAddress, TlsFiles};
 use skep_api::{Kind, convert::value_from_struct};
 use skep_client::target::Target;
 use skep_grpc::cluster_client::ClusterClient;
@@ -28,8 +29,11 @@ enum State {
 }
 
 /// Logs changes between ready and not ready, for ever.
-pub(super) async fn log_changes(socket: PathBuf, node: String) {
+pub(super) async fn log_changes(socket: PathBuf, node: String, server: ServerAddress) {
     let mut log = ReadinessLog::new(node);
+    if let ServerAddress::Tls { files, .. } = server {
+        log.identity = Some(files);
+    }
     loop {
         if let Ok(stream) = watch(&socket, &log.node).await {
             log.follow(stream).await;
@@ -52,6 +56,8 @@ async fn watch(socket: &Path, node: &str) -> anyhow::Result<Streaming<WatchEvent
 /// Remembers what was logged.
 struct ReadinessLog {
     node: String,
+    /// The node's certificate, if it needs one. Until it has that, a Node of its name is another machine's.
+    identity: Option<TlsFiles>,
     now: State,
     logged: Option<State>,
     /// When the current state is to be logged.
@@ -63,6 +69,7 @@ impl ReadinessLog {
         Self {
             now: State::NotReady("it has not registered with the server: its agent says why".to_owned()),
             node,
+            identity: None,
             logged: None,
             due: Instant::now() + WARNING_DELAY,
         }
@@ -89,6 +96,7 @@ impl ReadinessLog {
 
     fn handle_event(&mut self, event: WatchEvent) {
         let state = match event.r#type() {
+            _ if self.identity.as_ref().is_some_and(|files| !files.has_joined()) => return,
             Type::Deleted => State::NotReady("the Node was deleted".to_owned()),
             Type::Added | Type::Modified => state(&value_from_struct(event.object.unwrap_or_default())),
             Type::Unspecified | Type::Bookmark => return,

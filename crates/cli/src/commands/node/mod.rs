@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use skep_api::Node;
-use skep_client::{Context, reads};
+use skep_client::{Context, members, reads};
 use skep_grpc::nodes_client::NodesClient;
 use skep_proto::{RemoveNodeRequest, RemoveNodeResponse};
 
@@ -21,9 +21,9 @@ use crate::{
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
-  skep node lost a                       its machine is off: let others take over its pods
   skep node remove lost-machine          remove a node that will not return
-  skep node remove a b --yes             also if they are ready")]
+  skep node remove a b --yes             also if they are ready
+  skep node lost a                       it is off, and will return: let others take over its pods")]
 pub(crate) struct NodeArgs {
     #[command(subcommand)]
     action: Action,
@@ -125,16 +125,23 @@ async fn remove(name: &str, even_if_ready: bool, ctx: &Context) -> anyhow::Resul
     };
     let mut client = NodesClient::new(ctx.connection().await?);
     let response = client.remove(request).await?.into_inner();
-    output::write(&format!("{}\n", removal_summary(name, &response)))
+    let servers = members::list(ctx).await.map_or_default(|listed| listed.members);
+    let is_server = servers.iter().any(|server| server.name == name);
+    output::write(&format!("{}\n", removal_summary(name, &response, is_server)))
 }
 
-fn removal_summary(name: &str, response: &RemoveNodeResponse) -> String {
+fn removal_summary(name: &str, response: &RemoveNodeResponse, is_server: bool) -> String {
     let pods = match response.pods {
         0 => String::new(),
         1 => ", with 1 pod".to_owned(),
         pods => format!(", with {pods} pods"),
     };
-    if response.known {
+    if response.known && is_server {
+        format!(
+            "node {name} removed{pods}: its machine is still a server. If it has a new disk, its node registers again by itself; \
+             if it is lost, also run `skep member remove {name}`"
+        )
+    } else if response.known {
         format!("node {name} removed{pods}: its machine needs a new join token to come back")
     } else {
         format!(
@@ -172,7 +179,9 @@ mod tests {
 
     #[test]
     fn removals_are_reported_also_if_the_node_was_already_gone() {
-        let removal_summary = |known, pods| removal_summary("b", &RemoveNodeResponse { known, pods });
+        let of_server = removal_summary("b", &RemoveNodeResponse { known: true, pods: 0 }, true);
+        assert!(of_server.ends_with("`skep member remove b`") && !of_server.contains("token"));
+        let removal_summary = |known, pods| removal_summary("b", &RemoveNodeResponse { known, pods }, false);
         let end = "needs a new join token to come back";
         assert_eq!(
             removal_summary(true, 2),

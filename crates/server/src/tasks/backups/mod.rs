@@ -20,6 +20,7 @@ use std::{
 };
 
 use skep_api::{BackupSchedule, BackupScheduleStatus, Kind, ObjectKey, Resource};
+use skep_observe_metrics::summary::ForeignBackup;
 use skep_state::{Change, State, StateEvent};
 use skep_sys::Locked;
 
@@ -133,12 +134,11 @@ impl Task for Backups {
             Ok(()) => Box::pin(run.make()).await,
             Err(why) => run.refused(why),
         };
-        if !report.attempt.error.is_empty() {
-            tracing::warn!(
-                schedule = key.name,
-                error = report.attempt.error,
-                "a backup has failed"
-            );
+        let error = &report.attempt.error;
+        if ForeignBackup::in_error(error).is_some() {
+            tracing::warn!(schedule = key.name, why = error, "a schedule waits");
+        } else if !error.is_empty() {
+            tracing::warn!(schedule = key.name, error, "a backup has failed");
         }
         write_status(replica, &schedule, |status| {
             set_progress(status, "");

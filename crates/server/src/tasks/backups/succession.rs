@@ -1,6 +1,7 @@
 //! Stops a schedule that is not the latest writer of its series, before it saves old data as the newest or removes another's backups.
 
 use skep_api::BackupSchedule;
+use skep_observe_metrics::summary::ForeignBackup;
 use skep_volume_backup::{Backup, Label, SeriesWriter};
 
 /// The step in which a backup comes to count.
@@ -11,7 +12,7 @@ pub(super) fn committing(backup: &str) -> String {
 /// Returns the name of the foreign backup that the schedule goes on after, if there is one. With `followed`, no other will do.
 ///
 /// # Errors
-/// If it has to stop; with the two ways to go on.
+/// If it has to stop; with the ways to go on.
 pub(super) fn check<'b>(
     schedule: &BackupSchedule,
     label: &Label,
@@ -45,10 +46,5 @@ pub(super) fn check<'b>(
     if may_follow {
         return Ok(Some(&foreign.name));
     }
-    let (name, backup) = (&label.schedule, &foreign.name);
-    Err(format!(
-        "the repository has the good backup {backup}, which this copy of the schedule has not made: the cluster was restored, has gone \
-         back to an older disk, or is a clone. If its data is not back yet: `skep backup restore {name} -A`. If it is the original, \
-         and has the data to save: `skep backup now {name} --take-over`. If it is a new one: give it another spec.repository"
-    ))
+    Err(ForeignBackup(&foreign.name).error(&label.schedule))
 }

@@ -147,19 +147,24 @@ fn beside(
 }
 
 fn restore_summary(kept: &SnapshotSummary, beside: Option<&ForkReason>, data_dir: &Path) -> String {
+    let flag = if data_dir == Path::new(DATA_DIR) {
+        String::new()
+    } else {
+        format!(" --data-dir {}", data_dir.display())
+    };
     let data_dir = data_dir.display();
     let what_it_is = match beside {
         None => {
             let old = match &list(&kept.servers)[..] {
                 "" => String::new(),
                 servers => format!(
-                    "\nIts former servers ({servers}) must not run with their old state. On each other machine of these, \
-                     move `server` and `member.json` out of the data directory, and let it join. Keep `agent`, which has the volumes."
+                    "\nIts former servers ({servers}) must not run with their old state. If another one still has its disk, move \
+                     `server` and `member.json` out of its data directory before it joins, and keep `agent`, which has the volumes."
                 ),
             };
             format!(
-                "It takes the place of the cluster that it was saved in: agents that find it under an address they know come \
-                 over and keep their pods, except those made since.{old}"
+                "It takes the place of the cluster that it was saved in: nodes that still have their disks reconnect, and keep \
+                 the pods that they had then. `skep status` will name those that do not.{old}"
             )
         }
         Some(ForkReason::Wanted) => {
@@ -175,7 +180,7 @@ fn restore_summary(kept: &SnapshotSummary, beside: Option<&ForkReason>, data_dir
         ),
     };
     format!(
-        "Revision {} restored to {data_dir}; start it with `skep server --init`, or `skep up`, and --data-dir {data_dir}\n\
+        "Revision {} restored to {data_dir}; start it with `skep up{flag}`, or a separate server with `skep server --init{flag}`\n\
          {what_it_is}\n",
         kept.revision
     )
