@@ -168,7 +168,7 @@ codes! {
         "Check the cables, switches and firewalls between them.";
     PathMtuTooSmall: Critical,
         "Small packets pass between two nodes, and those of full size do not. Large answers hang.",
-        "Raise the MTU of the path, or lower that of the pods.";
+        "Raise the MTU of the path, or lower that of the nodes' interfaces.";
     NameServersFailing: Warning,
         "Pods ask for names outside the cluster, and name servers that have answered before no longer do.",
         "Check those servers, and the way to them. On a site that is offline on purpose, silence it.";

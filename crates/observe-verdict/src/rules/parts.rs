@@ -124,7 +124,7 @@ fn explain(fault: &Fault, machine: &str) -> (Code, String, String) {
         Part::PathMtu => (
             Code::PathMtuTooSmall,
             format!("the path to node {name}"),
-            "raise the MTU of the ports between the two, or start the nodes with a lower --pod-mtu".into(),
+            "raise the MTU of the ports between the two; or find the size that passes, and give it to the nodes' interfaces: ip link set DEVICE mtu 1400".into(),
         ),
         Part::NameServers => (
             Code::NameServersFailing,

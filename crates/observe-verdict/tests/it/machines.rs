@@ -156,7 +156,7 @@ fn causes_come_before_their_effects_and_are_linked() {
             -> the agent replaces it; if this lasts, read the log on b: journalctl -u skep
                DnsFailing node/b, critical, for 45s
           node a: the path to node b: large packets get lost
-            -> raise the MTU of the ports between the two, or start the nodes with a lower --pod-mtu
+            -> raise the MTU of the ports between the two; or find the size that passes, and give it to the nodes' interfaces: ip link set DEVICE mtu 1400
                PathMtuTooSmall node/a, critical, for 40s
           Pod default/db: waiting for its health check
             -> skep describe pod db -n default
