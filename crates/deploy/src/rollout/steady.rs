@@ -64,8 +64,15 @@ async fn until_ready_for(
 }
 
 async fn stays_ready(ctx: &Context, id: &ResourceId, period: Duration) -> anyhow::Result<()> {
+    let mut is_announced = false;
     while let Ok(relapse) = tokio::time::timeout(period, until_complete_is(ctx, id, false)).await {
         relapse?;
+        if !std::mem::replace(&mut is_announced, true) {
+            ctx.warn(format_args!(
+                "{id} has failed after its start: waiting until it stays ready, or until the timeout"
+            ));
+            explain(ctx, id).await;
+        }
         until_complete_is(ctx, id, true).await?;
     }
     Ok(())

@@ -8,7 +8,10 @@ use super::Workstation;
 fn a_release_without_probes_that_crashes_after_its_start_is_rolled_back() {
     let cluster = Cluster::start();
     let workstation = two_releases(&cluster, "", 2);
-    workstation.refuses(UPGRADE, "rolled back to release 1");
+    workstation.prints(
+        &format!("! {UPGRADE} 2>&1"),
+        &["web has failed after its start", "rolled back to release 1"],
+    );
     workstation.prints("skep get deployment/web -o yaml", &["exec /start"]);
 }
 
