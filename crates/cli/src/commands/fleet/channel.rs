@@ -81,8 +81,10 @@ pub(super) fn enroll(
     channel.enroll(site, &token)?;
     eprintln!(
         "This token replaces any earlier one of {site}. With it in the file `password`, run there:\n  \
-         skep create secret generic channel --from-file=password\n  \
-         skep app add NAME --channel https://HOST:7460/{} --site {site} --secret channel --key bundle.pub --cluster-admin --rollback-on-failure",
+         skep create namespace releases\n  \
+         skep create secret generic channel -n releases --from-file=password\n  \
+         skep app add NAME -n releases --channel https://HOST:7460/{} --site {site} --secret channel --key bundle.pub --cluster-admin --rollback-on-failure\n\
+         A site without a link needs no token: `skep fleet stick` writes its releases to a directory, which it names with --folder.",
         terminal::escape(&channel.name())
     );
     output::write(&format!("{token}\n"))

@@ -211,8 +211,15 @@ impl Status<'_> {
         {
             notes.push("has been offered the release, and has not reported it yet".to_owned());
         }
-        if !report.rejection.is_empty() && !site.passed.is_empty() && site.passed != report.revision {
-            notes.push(format!("was last healthy with {}", short_revision(&site.passed)));
+        if !site.passed.is_empty() && site.passed != report.revision {
+            let passed = short_revision(&site.passed);
+            if !report.rejection.is_empty() {
+                notes.push(format!("was last healthy with {passed}"));
+            } else if self.plan.step(site) == Step::Failed {
+                notes.push(format!(
+                    "was last healthy with {passed}, and has not rolled back: pods that were not replaced still run that"
+                ));
+            }
         }
         match report.crashes {
             0 => {}

@@ -1,8 +1,8 @@
 //! Sites without a link, whose reports, copies and results travel on sticks.
 
-use skep_tests::{ControlPlane, Loopback};
+use skep_tests::{Cluster, ControlPlane, Loopback, assert_contains};
 
-use super::{super::applications::map, Publisher};
+use super::{super::applications::map, Publisher, till};
 
 const OF_YORK: &str = "skep fleet status --channel shop --site york";
 
@@ -70,6 +70,51 @@ fn a_stick_carries_a_copy_and_requests_that_no_other_site_can_read_or_replay() {
         ],
     );
     office.refuses(OF_YORK, "york Failed");
+}
+
+/// The site does not poll, so only `skep app sync` reads the stick.
+#[test]
+fn a_courier_sees_a_release_fail_and_the_office_learns_what_still_runs() {
+    let publisher = Publisher::open(&Loopback);
+    let office = &publisher.workstation;
+    let site = Cluster::start();
+    office.ok("mkdir stick");
+    publisher.release("shop-1", &till("one", "exec /start", ""), "");
+    let flags = format!(
+        "--folder {} --interval 24h --timeout 20s --cluster-admin",
+        office.path("stick").display()
+    );
+    publisher.subscribe(&site, "york", &flags);
+    publisher.at(
+        &site,
+        r#"skep patch app shop --type merge -p '{"spec": {"source": {"rollbackOnFailure": false}}}'"#,
+    );
+    let visit = || {
+        office.ok("skep fleet stick shop stick york");
+        publisher.at(
+            &site,
+            "skep app sync shop --timeout 30s && echo exit 0 || echo exit $?",
+        )
+    };
+    let collect = format!("skep fleet stick shop stick; {OF_YORK}");
+
+    assert_contains(&visit(), "application shop is healthy\nexit 0");
+    publisher.until(&collect, &["york Healthy shop-1@"]);
+
+    let broken = till("two", "exec /start", "")
+        .replace("name: login", "name: payment")
+        .replace("spec: {selector", "spec: {progressDeadlineSeconds: 5, selector");
+    publisher.release("shop-2", &broken, "");
+    assert_contains(&visit(), "exit 1");
+    publisher.until(
+        &collect,
+        &[
+            "york Failed shop-2@",
+            "payment",
+            "was last healthy with shop-1@",
+            "has not rolled back",
+        ],
+    );
 }
 
 #[test]
