@@ -141,7 +141,7 @@ fi
 skep can-reach pod/staging/client service/production/api-gateway-service || true
 
 say "A Compose file: the site starts once the API is healthy, and finds it by its name"
-skep stack deploy -c examples/compose/hello/compose.yaml --detach=false --timeout=120s hello
+skep stack up -f examples/compose/hello/compose.yaml --wait --timeout=120s
 skep stack services hello
 printf '\033[1m$ curl http://127.0.0.1:18081\033[0m\n'
 curl -sSf --max-time 5 http://127.0.0.1:18081

@@ -147,7 +147,7 @@ ask
 skep get pods -o wide
 
 say "And back to the first version, with the data"
-skep chart rollback shop 1 --wait
+skep app rollback shop
 ask
 skep exec shop-database-0 -- redis-cli get stock
 skep image ls

@@ -42,6 +42,11 @@ impl StackHint {
         let stack = root.find_subcommand("stack")?;
         let mut arguments = typed_arguments();
         let typed = arguments[verb_index(root, stack, &arguments)?].clone();
+        // `skep backup ls` is not about a stack called `ls`.
+        let own = root.find_subcommand(&typed);
+        if own.is_some_and(|own| arguments.iter().any(|word| own.find_subcommand(word).is_some())) {
+            return None;
+        }
         let verb = loop {
             match verb_index(root, stack, &arguments) {
                 Some(index) if PROGRAMS.contains(&arguments[index].as_str()) => arguments.remove(index),
@@ -49,7 +54,7 @@ impl StackHint {
             };
         };
         arguments.insert(0, "stack".to_owned());
-        let is_command = root.find_subcommand(&typed).is_some();
+        let is_command = own.is_some();
         let is_verb = stack.find_subcommand(&verb).is_some();
         let reading = Reading::of(root, &arguments);
         let is_composes = match reading {
@@ -97,7 +102,7 @@ impl fmt::Display for StackHint {
             }
             // Compose's `rm` only removes stopped containers.
             _ if matches!(self.verb.as_str(), "rm" | "remove") => {
-                f.write_str("`skep stack stop SERVICE`; `skep stack rm STACK` removes a whole stack")
+                f.write_str("`skep stack stop SERVICE`; `skep stack down STACK` removes a whole stack")
             }
             _ => write!(f, "`{}`", skep_line(&self.arguments)),
         }

@@ -183,7 +183,7 @@ impl Dropped {
             return Self::new(Listed::Object(object), Fate::Forget);
         } else if owner.is_stack && live.is_any(&STORAGE) {
             // That of a restricted user omits storage, although it is in use.
-            Fate::Keep("only `skep stack rm --volumes` deletes it".to_owned())
+            Fate::Keep("only `skep stack down --volumes` deletes it".to_owned())
         } else if !owner.wanted.is_empty() && is_needed_for_pulls(owner.app, &live.id) {
             Fate::Keep("the application needs it to pull".to_owned())
         } else {

@@ -192,7 +192,7 @@ pub enum Note {
 pub enum Refusal {
     /// The settings of an existing volume would change.
     #[error(
-        "{volume} has other settings, and may hold data: give the volume another name, or erase it with `skep stack rm --volumes {stack}`"
+        "{volume} has other settings, and may hold data: give the volume another name, or erase it with `skep stack down --volumes {stack}`"
     )]
     OtherStorage {
         /// The claim, class or PersistentVolume.

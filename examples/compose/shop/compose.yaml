@@ -1,5 +1,5 @@
 # A web application with a database and a cache. A migration runs before the application starts.
-#   DB_PASSWORD=... skep stack deploy -c compose.yaml --wait shop
+#   DB_PASSWORD=... skep stack up --wait
 #   curl http://NODE:8081/cgi-bin/products
 services:
   web:

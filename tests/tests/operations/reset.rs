@@ -226,7 +226,7 @@ fn a_server_that_others_count_on_leaves_first() {
         fs::write(&path, record.to_string()).unwrap();
         let refused = cluster.skep(&args);
         assert_eq!(refused.code, 1, "{refused:?}");
-        assert!(refused.stderr.contains("skep server leave"), "{refused:?}");
+        assert!(refused.stderr.contains("skep member remove"), "{refused:?}");
         assert!(data.join("server/log").exists());
     }
     let forced = cluster.skep(&[&args[..], &["--force"]].concat());

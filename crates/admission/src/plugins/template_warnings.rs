@@ -95,7 +95,7 @@ fn of_tier(state: &State, tier: &WorkloadTier) -> Vec<String> {
         && !has_members(state, pool)
     {
         warnings.push(format!(
-            "spec.nodePool: there is no pool `{pool}` and no node in it: pods of tier {name} wait until one is (skep agent \
+            "spec.nodePool: there is no pool `{pool}` and no node in it: pods of tier {name} wait until one is (skep up \
              --pool {pool}, or skep label node NAME {}={pool})",
             well_known::POOL
         ));
@@ -169,7 +169,7 @@ fn obstacles(state: &State, tier: &WorkloadTier, pod: &Pod) -> Vec<String> {
     let selects = pod.spec.node_selector.get(well_known::POOL) == Some(pool);
     if selects && !has_members(state, pool) {
         warnings.push(format!(
-            "no node is in the pool {pool}: pods of tier {name} wait until one is (skep agent --pool {pool}, or skep label node \
+            "no node is in the pool {pool}: pods of tier {name} wait until one is (skep up --pool {pool}, or skep label node \
              NAME {}={pool})",
             well_known::POOL
         ));

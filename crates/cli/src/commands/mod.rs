@@ -97,7 +97,7 @@ pub(crate) enum Command {
     Attach(attach::AttachArgs),
     /// Pack an application with its images into one file, and install it without internet
     Bundle(bundle::BundleArgs),
-    /// Install, upgrade and roll back Helm charts
+    /// Run Helm once on a chart; usually, use `app add --chart` or a bundle
     Chart(chart::ChartArgs),
     /// Check whether a connection is allowed, and why
     CanReach(can_reach::CanReachArgs),
@@ -105,7 +105,7 @@ pub(crate) enum Command {
     Ca(ca::CaArgs),
     /// Show CAs and certificates, and revoke certificates
     Cert(ca::CertArgs),
-    /// Show the cluster's address and status
+    /// Show the cluster's address and format; for its health, use `status`
     #[command(name = "cluster-info")]
     ClusterInfo(cluster_info::ClusterInfoArgs),
     /// Show and change the client's config file
@@ -124,7 +124,7 @@ pub(crate) enum Command {
     Delete(delete::DeleteArgs),
     /// Show details of objects, what they wait for, and their events
     Describe(describe::DescribeArgs),
-    /// Show the changes that apply would make
+    /// Compare manifests with the live objects; for a full preview, use `plan`
     Diff(diff::DiffArgs),
     /// Cordon nodes and evict their pods
     Drain(drain::DrainArgs),
@@ -184,13 +184,13 @@ pub(crate) enum Command {
     /// Upgrade skep on all servers and nodes from a bundle
     Upgrade(upgrade::UpgradeArgs),
     /// Show the nodes of each zone: when they were last seen, and their pending work
-    #[command(visible_alias = "zone")]
+    #[command(name = "zone", alias = "site")]
     Site(site::SiteArgs),
     /// Deploy, list and remove stacks from Compose files
     Stack(stack::StackArgs),
     /// Push, list, remove and verify the cluster's images
     Image(Box<image::ImageArgs>),
-    /// Create, list and revoke join tokens
+    /// Create, list and revoke join tokens; to add a machine, use `invite`
     Token(token::TokenArgs),
     /// Add, list and remove users
     User(user::UserArgs),

@@ -21,15 +21,15 @@ use crate::{
 /// Arguments of `skep sim`.
 #[derive(Args, Debug)]
 #[command(
-    about = "Simulate a cluster from a scenario",
+    about = "Simulate a cluster from a scenario; for a running one, use `what-if`",
     long_about = "\
-Simulate a whole cluster.
+Simulate a whole cluster. To ask about a running one, use `skep what-if`.
 
-Scheduler and controllers are the real ones; nodes and pods are simulated. A scenario defines the nodes, the workloads, and
-failures over time. The result depends only on the scenario and the seed. No cluster is contacted or changed.
+Scheduler and controllers are the real ones; nodes and pods are simulated. The result depends only
+on the scenario and the seed. No cluster is contacted or changed.
 
-A scenario is a YAML file. Its first document is the scenario; the documents after it, and those of the other files, are
-deployed at the beginning:
+A scenario is the first document of a YAML file. The documents after it, and those of the other
+files, are deployed at the beginning:
 
   apiVersion: skep.io/v1
   kind: Scenario
@@ -37,7 +37,7 @@ deployed at the beginning:
   duration: 10m               # simulated time
   seed: 1                     # for random choices
   timing: { write: 5ms, start: 2s, stop: 1s, heartbeat: 10s, provision: 90s }
-  policy:                     # like the flags of `skep server`
+  policy:                     # like the flags of `skep up`
     { scoring: Spread, rebalance: false, rebalancePerMinute: 6, rebalanceAtOnce: 2 }
   nodes:
     - name: general           # general-1, general-2, ...
@@ -56,11 +56,13 @@ deployed at the beginning:
     - { at: 7m, join: { name: extra, count: 2, resources: { cpu: \"4\", memory: 16Gi } } }
     - { at: 8m, cordon: { names: [general-2] } }   # also uncordon, remove
   load:                       # what autoscalers see: totals over the pods
-    - { of: deployment/web, metric: cpu, values: [[0s, 500m], [5m, 6], [8m, null]], ramp: true, repeat: 24h }
-    - { of: deployment/web, metric: memory, perPod: 100Mi, file: memory.csv }   # or a Prometheus range query
+    - { of: deployment/web, metric: cpu, ramp: true, repeat: 24h,
+        values: [[0s, 500m], [5m, 6], [8m, null]] }
+    - { of: deployment/web, metric: memory, perPod: 100Mi,
+        file: memory.csv }                         # or a Prometheus range query
 
-A pod's annotations sim.skep.io/start and sim.skep.io/runs-for set how long it takes to start, and after which time it
-succeeds.",
+A pod's annotations sim.skep.io/start and sim.skep.io/runs-for set how long it takes to start, and
+after which time it succeeds.",
     after_help = "\
 Examples:
   skep sim examples/sim/edge.yaml

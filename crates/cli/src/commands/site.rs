@@ -1,4 +1,4 @@
-//! `skep site status`: the nodes of each zone, their last heartbeats, and their pending work.
+//! `skep zone status`: the nodes of each zone, their last heartbeats, and their pending work.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -22,14 +22,14 @@ use crate::output::{self, Table};
 /// Shown for nodes without a zone.
 const NO_ZONE: &str = "<none>";
 
-/// Arguments of `skep site`.
+/// Arguments of `skep zone`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
   skep zone status                         all zones
   skep zone status harbour -o yaml         one zone, with the names of the waiting pods
 
-`skep agent --zone` sets a node's zone. `skep zone` and `skep site` are the same command.")]
+`skep up --zone` sets a node's zone. `skep site` is another name of this command.")]
 pub(crate) struct SiteArgs {
     #[command(subcommand)]
     action: Action,
@@ -182,7 +182,7 @@ fn open_part(upgrade: &Upgrade, step: UpgradeStep) -> Option<String> {
 }
 
 fn table(rows: &[Row], now: Time) -> String {
-    let mut table = Table::new(["SITE", "NODE", "STATUS", "HEARD", "VERSION", "WAITING"]);
+    let mut table = Table::new(["ZONE", "NODE", "STATUS", "HEARD", "VERSION", "WAITING"]);
     for row in rows {
         let last_seen = row.silent_since.map_or("now".to_owned(), |since| {
             format!("{} ago", duration::human(now.since(since)))

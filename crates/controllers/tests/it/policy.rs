@@ -410,7 +410,7 @@ fn missing_references_of_a_tier_or_a_pod_are_reported() {
     assert_eq!(tier("high-priority", "spot-pool"), "");
     expect![[r#"
         spec.priorityClassName: there is no PriorityClass `highest`: write one of high-priority, low-priority, system-cluster-critical, system-node-critical, or create it; pods of tier mine cannot be created until there is one
-        spec.nodePool: there is no pool `nowhere` and no node in it: pods of tier mine wait until one is (skep agent --pool nowhere, or skep label node NAME skep.io/pool=nowhere)"#]].assert_eq(&tier("highest", "nowhere"));
+        spec.nodePool: there is no pool `nowhere` and no node in it: pods of tier mine wait until one is (skep up --pool nowhere, or skep label node NAME skep.io/pool=nowhere)"#]].assert_eq(&tier("highest", "nowhere"));
     let named = json!({
         "apiVersion": "v1", "kind": "Pod", "metadata": { "name": "web" },
         "spec": { "nodeName": "n9", "containers": [{ "name": "main", "image": "web:1" }] },

@@ -64,7 +64,7 @@ pub(crate) fn plan(stack: &str, live: &Live, options: &Options) -> Plan {
         } else {
             "erases"
         };
-        let reason = format!("`skep stack rm --volumes {stack}` {verb} it");
+        let reason = format!("`skep stack down --volumes {stack}` {verb} it");
         Step {
             awaits: (!options.pruning.delete_claims).then_some(Consent::DeleteClaims),
             ..Step::on(Stage::Volumes, Action::Keep, claim).with(Action::Keep, reason)

@@ -207,8 +207,8 @@ fn down_erases_only_the_volumes_that_no_other_profile_has() {
         service web deleted; wrote to volume both, volume cache
         service wiki kept: its profile is not enabled, or the files do not have it
         volume cache deleted with its data
-        volume both kept: `skep stack rm --volumes shop` erases it
-        volume pages kept: `skep stack rm --volumes shop` erases it
+        volume both kept: `skep stack down --volumes shop` erases it
+        volume pages kept: `skep stack down --volumes shop` erases it
     "#]],
     );
     let classes = plan

@@ -162,7 +162,7 @@ impl Pull<'_> {
                 workloads
                     .iter()
                     .all(|workload| workload["metadata"]["labels"][SERVICE].is_null()),
-                "{namespace} has a stack without an application: record it with `skep stack deploy`, and give the source to that application"
+                "{namespace} has a stack without an application: record it with `skep stack up`, and give the source to that application"
             );
         }
         Ok(())

@@ -46,7 +46,7 @@ impl Survey {
         self.check_volumes(ctx, wanted)?;
         for volume in self.superseded.iter().filter(|_| options.adopt) {
             ctx.warn(format_args!(
-                "the Docker volume {volume} is not taken over: the stack has data of its own. To give that up, run `skep stack rm --volumes` first"
+                "the Docker volume {volume} is not taken over: the stack has data of its own. To give that up, run `skep stack down --volumes` first"
             ));
         }
         let started_in = self.former.iter().find_map(|former| former.directory.as_ref());
@@ -65,7 +65,7 @@ impl Survey {
         }
         ensure!(
             running.is_empty() || options.adopt || options.dry_run,
-            "the project is running, and nothing was changed: pass --adopt to take it over, or name a second instance that runs beside it, as in `skep stack deploy NAME`"
+            "the project is running, and nothing was changed: pass --adopt to take it over, or name a second instance that runs beside it, as in `skep stack up -p NAME`"
         );
         Ok(())
     }
@@ -87,7 +87,7 @@ impl Survey {
                 let runs = former.undo.is_some();
                 ensure!(
                     claims.is_empty() || !runs,
-                    "{title} has its {path} in the Docker volume {volume}, but the stack has data of its own, and nothing was changed: give the stack another name, or remove it first with `skep stack rm --volumes`"
+                    "{title} has its {path} in the Docker volume {volume}, but the stack has data of its own, and nothing was changed: give the stack another name, or remove it first with `skep stack down --volumes`"
                 );
                 if claims.is_empty() {
                     ctx.warn(format_args!(
@@ -114,7 +114,7 @@ impl Survey {
         record.extend(new);
         annotate(ctx, stack, ADOPTED, serde_json::to_string(&record)?.into()).await?;
         ctx.note(format_args!(
-            "stopping them; `skep stack rm --hand-back {stack}` starts them again"
+            "stopping them; `skep stack down --hand-back {stack}` starts them again"
         ));
         former::stop(&running).await
     }

@@ -49,7 +49,7 @@ impl Deploy<'_> {
             {
                 bail!(
                     "service {service} of the stack {other} writes to {path} already, and nothing was changed: `{}` is the name of a second \
-                     stack; run `skep stack deploy {other}` to update the first, or pass --share-paths; for a pull or a rollback, \
+                     stack; run `skep stack up -p {other}` to update the first, or pass --share-paths; for a pull or a rollback, \
                      give the application the annotation {SHARE_PATHS}=true",
                     self.stack,
                     other = other.id.namespace

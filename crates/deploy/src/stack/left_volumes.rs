@@ -86,7 +86,7 @@ pub(super) fn warn(ctx: &Context, left: &[LeftVolume]) {
     for LeftVolume { name, node, .. } in left {
         ctx.warn(format_args!(
             "node {node} has the Docker volume {name}, which is not taken over: the stack begins with an empty one. To go on with its \
-             data, run `skep stack up --adopt` in the project's directory there, before this deployment or after `skep stack rm --volumes`"
+             data, run `skep stack up --adopt` in the project's directory there, before this deployment or after `skep stack down --volumes`"
         ));
     }
 }

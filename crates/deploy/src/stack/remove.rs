@@ -138,7 +138,7 @@ fn plan_of(stack: &str, live: &Live, how: &RemoveOptions) -> anyhow::Result<Plan
     }
     if keeps_own_data && !how.volumes && !how.is_handed_back {
         notes.push(format!(
-            "Compose does not see the volumes that skep has created: `skep stack rm --hand-back {stack}` copies them for it"
+            "Compose does not see the volumes that skep has created: `skep stack down --hand-back {stack}` copies them for it"
         ));
     }
     notes.sort();
@@ -201,7 +201,7 @@ async fn name_forbidden(ctx: &Context, stack: &str, own: &[Item]) -> anyhow::Res
         let listed = inventory::list(ctx, &[kind], "", &inventory::selector(stack)).await;
         if errors::if_permitted(listed)?.is_none() {
             return ctx.print(&format!(
-                "the settings of the volumes are kept: an administrator's `skep stack rm --volumes {stack}` removes them\n"
+                "the settings of the volumes are kept: an administrator's `skep stack down --volumes {stack}` removes them\n"
             ));
         }
     }

@@ -128,7 +128,7 @@ pub(super) async fn join(
     if joined.server_id == 0 {
         // An older server issues a node certificate for an agent's token.
         return Err(ServerError::Join(
-            "the join token is for agents and lets no server in: make another one with `skep token create --role server`"
+            "the join token is for agents and lets no server in: make another one with `skep invite --role server`"
                 .to_owned(),
         ));
     }

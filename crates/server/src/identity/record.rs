@@ -62,8 +62,8 @@ impl Record {
     pub(super) fn resume(self, directory: &Path, name: &str, address: &str) -> Result<Self, ServerError> {
         if self.name != name {
             return Err(ServerError::Config(format!(
-                "this machine is server {} and called {}, not {name}: start it with --name {}, or let it leave \
-                 (`skep server leave`, or `skep member remove {}` on another server) and join again under its new name",
+                "this machine is server {} and called {}, not {name}: start it with --name {}, or run \
+                 `skep member remove {}` and join again under its new name",
                 self.id, self.name, self.name, self.name
             )));
         }

@@ -86,11 +86,11 @@ fn check_own_node(state: &State, name: &str, csr_pem: &str) -> Result<(), Failur
 fn check_role(role: JoinRole, wanted: WireRole) -> Result<(), Status> {
     let (is_for, make) = match (role, wanted) {
         (JoinRole::Agent, WireRole::Server) => ("agents and lets no server in", "server"),
-        (JoinRole::Server, WireRole::Agent) => ("servers and lets no agent in", "agent"),
+        (JoinRole::Server, WireRole::Agent) => ("servers and lets no agent in", "node"),
         _ => return Ok(()),
     };
     Err(denied(format!(
-        "the join token is for {is_for}: make another one with `skep token create --role {make}`"
+        "the join token is for {is_for}: make another one with `skep invite --role {make}`"
     )))
 }
 

@@ -170,11 +170,11 @@ async fn each_server_gets_a_number_of_its_own_and_an_agents_token_makes_no_serve
     };
     assert_eq!((identity(&first), identity(&second)), (beta(2), beta(3)));
     let why = refused(cluster.join(&token, "beta").await);
-    expect![[r#"the join token is for servers and lets no agent in: make another one with `skep token create --role agent`"#]]
+    expect![[r#"the join token is for servers and lets no agent in: make another one with `skep invite --role node`"#]]
         .assert_eq(&why);
     let token = cluster.token(JoinRole::Agent, 0).await;
     let why = refused(beta_at(&token).await);
-    expect![[r#"the join token is for agents and lets no server in: make another one with `skep token create --role server`"#]]
+    expect![[r#"the join token is for agents and lets no server in: make another one with `skep invite --role server`"#]]
         .assert_eq(&why);
     let node = cluster.join(&token, "beta").await.unwrap();
     assert_eq!(

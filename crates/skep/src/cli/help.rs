@@ -82,7 +82,7 @@ pub(super) const GROUPS: [(&str, &[&str]); 8] = [
             "wireguard",
             "ipv6",
             "node",
-            "site",
+            "zone",
             "upgrade",
             "volume",
             "backup",

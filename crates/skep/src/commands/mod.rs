@@ -23,7 +23,7 @@ use skep_client::Context;
 pub(crate) enum Command {
     #[command(flatten)]
     Client(ClientCommand),
-    /// Run this machine as a node of a cluster, or show its pods
+    /// Show this node's state and pods, or run only a node; usually, use `up`
     Agent(Box<agent::AgentArgs>),
     /// List, make and restore the backups of a BackupSchedule
     Backup(Box<backup::BackupArgs>),
@@ -41,9 +41,9 @@ pub(crate) enum Command {
     Invite(Box<invite::InviteArgs>),
     /// Remove skep from this machine
     Reset(Box<reset::ResetArgs>),
-    /// Run this machine as a server of a cluster
+    /// Recover or lock this machine's server, or run only a server; usually, use `up`
     Server(Box<server::ServerArgs>),
-    /// Save, inspect and restore the cluster's state
+    /// Save, inspect and restore the cluster's state; for regular backups, use `backup`
     Snapshot(Box<snapshot::SnapshotArgs>),
     /// Run a cluster on this machine, or join one
     Up(Box<crate::up::args::UpArgs>),

@@ -108,8 +108,8 @@ fn refuse_server(data_dir: &Path) -> anyhow::Result<()> {
     }
     let name = record["name"].as_str().unwrap_or("NAME");
     bail!(
-        "this machine is the server {name} of a cluster, and others may count on it: start it and run `skep server leave` first. \
-         Where it is the only one, or cannot leave, pass --force; `skep member remove {name}` on another server makes that known"
+        "this machine is the server {name} of a cluster, and others may count on it: start it, and run `skep member remove {name}` first. \
+         If it is the only one, or does not start, pass --force, and run that command on another server"
     )
 }
 

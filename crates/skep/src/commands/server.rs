@@ -53,7 +53,7 @@ pub(crate) struct ServerArgs {
 
 #[derive(Clone, Debug, Subcommand)]
 enum Action {
-    /// Remove this machine's server from its cluster, and stop it
+    /// Remove this machine's server from its cluster, and stop it; usually, use `skep member remove`
     Leave(HereArgs),
     /// Make this machine's server the only one of its cluster, if the majority is permanently lost
     Recover(recover::RecoverArgs),

@@ -28,7 +28,7 @@ Examples:
   skep snapshot save monday.snapshot --seal        encrypt the file with a passphrase
   skep snapshot inspect monday.snapshot
   skep snapshot restore monday.snapshot --data-dir /var/lib/skep
-  skep server --init                    (there) start the first server with the restored state
+  skep up                                          start the first server with the restored state
 
 A server's periodic backups are encrypted with the key in DATA-DIR/server/seal.key.")]
 pub(crate) struct SnapshotArgs {

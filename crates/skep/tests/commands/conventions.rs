@@ -260,6 +260,7 @@ fn other_mistakes_lead_neither_to_stacks_nor_to_reset() {
         "up --lisen x",
         "gte pods",
         "config vew",
+        "backup ls",
         "get nothing",
         "wait",
         "restrat",

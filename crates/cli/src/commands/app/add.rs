@@ -64,7 +64,7 @@ pub(super) struct AddArgs {
     /// A channel of `skep fleet serve`
     #[arg(long, value_name = "URL", group = "source", requires_all = ["site", "secret"])]
     channel: Option<String>,
-    /// This cluster's name in the channel; with --directory, on a stick of `skep fleet stick`
+    /// This cluster's name in the channel; with --folder, on a stick of `skep fleet stick`
     #[arg(long, value_name = "NAME", conflicts_with_all = ["git", "oci", "bundle"])]
     site: Option<String>,
     /// What the site's reports contain; each level includes those before it [default: findings; for an existing application, as it is]

@@ -19,7 +19,7 @@ use crate::{duration, output};
 /// If the context has no certificate, the server cannot be reached or refuses, or the config cannot be written.
 pub(super) async fn run(ctx: &Context) -> anyhow::Result<()> {
     let message = renew(ctx).await?.context(
-        "the context shows no certificate that could be renewed: `skep server --init` on the first server writes one",
+        "the context shows no certificate that could be renewed: `skep up` on a server writes one",
     )?;
     output::write(&message)
 }

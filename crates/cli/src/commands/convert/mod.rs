@@ -26,7 +26,7 @@ With --to, the files are manifests, and what does not carry over is named on sta
 
 Examples:
   skep convert -f compose.yaml > shop.yaml
-  skep convert -f compose.yaml -f production.yaml shop | skep diff -f -
+  skep convert -f compose.yaml -f production.yaml shop | skep plan -f -
   skep get ingresses,services -A -o yaml | skep convert --to gateway -f - > routes.yaml
   kubectl get applications.argoproj.io -A -o yaml | skep convert --to application -f -
   skep convert --to application --in-place -f clusters/production")]

@@ -23,19 +23,19 @@ use skep_deploy_fleet::waves::WaveSize;
 /// Arguments of `skep fleet`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-Examples:
-  skep fleet add store-12 store-12.conf env=production
-  skep fleet status
-  skep fleet diff -f app/ -l env=production
-  skep fleet apply --bundle shop.bundle -l env=production --waves 1,25%
-
-For sites that pull:
+Examples, with the channel shop/:
   skep fleet enroll shop/ store-12 >password
   skep fleet publish shop/ shop-2.bundle
   skep fleet serve shop/ --tls-cert tls.crt --tls-key tls.key
   skep fleet status --channel shop/
   skep fleet open shop/ store-12 -- skep get pods -A
-  skep fleet ask shop/ --site store-12 restart releases/till")]
+  skep fleet ask shop/ --site store-12 restart releases/till
+
+Without a channel, for clusters that you can reach:
+  skep fleet add store-12 store-12.conf env=production
+  skep fleet status
+  skep fleet diff -f app/ -l env=production
+  skep fleet apply --bundle shop.bundle -l env=production --waves 1,25%")]
 pub(crate) struct FleetArgs {
     #[command(subcommand)]
     action: Action,
@@ -63,7 +63,7 @@ enum Action {
     Status(status::StatusArgs),
     /// Show where clusters differ from manifests or a bundle; exit codes as for skep diff
     Diff(diff::DiffArgs),
-    /// Apply manifests or install a bundle, in waves
+    /// Push manifests or a bundle to clusters that you can reach, in waves; usually, use `publish`
     Apply(apply::ApplyArgs),
     /// Add a site to a channel, and print its token
     Enroll(channel::EnrollArgs),

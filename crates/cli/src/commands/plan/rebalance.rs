@@ -46,7 +46,7 @@ fn switched(plan: &PlanRebalanceResponse) -> String {
     }
     if plan.namespaces.is_empty() {
         return "Rebalancing is off: `skep annotate namespace NAME skep.io/rebalance=true` turns it on for one namespace, \
-                `skep server --rebalance` for all.\n"
+                `skep up --rebalance` for all.\n"
             .to_owned();
     }
     format!("Rebalancing is on in: {}.\n", plan.namespaces.join(", "))

@@ -41,7 +41,7 @@ enum Action {
     Status(status::StatusArgs),
     /// List the revisions available for undo
     History(history::HistoryArgs),
-    /// Return to an earlier revision
+    /// Return to an earlier pod template; for a whole application, use `skep app rollback`
     Undo(undo::UndoArgs),
     /// End the current pause or check of a canary or blue/green rollout
     Promote(promote::PromoteArgs),

@@ -129,7 +129,7 @@ impl DeployArgs {
             *stack == own
                 || deployed_services(ctx, &own).await?.is_empty()
                 || !deployed_services(ctx, stack).await?.is_empty(),
-            "the project {own} has no service {stack}: for a second stack of that name, write `skep stack deploy {stack}`"
+            "the project {own} has no service {stack}: for a second stack of that name, write `skep stack up -p {stack}`"
         );
         self.run(ctx, files, target).await
     }

@@ -53,10 +53,10 @@ pub(crate) struct StackArgs {
 
 #[derive(Debug, Subcommand)]
 enum StackCommand {
-    /// Deploy a new stack, or update an existing one
-    Deploy(deploy::DeployArgs),
     /// Deploy the project, or some of its services
     Up(deploy::DeployArgs),
+    /// Remove the project's stack, or the named ones; volumes stay unless you add --volumes
+    Down(remove::RemoveArgs),
     /// List stacks
     #[command(visible_alias = "list")]
     Ls(list::FormatArgs),
@@ -102,13 +102,13 @@ enum StackCommand {
     Restore(data::RestoreArgs),
     /// Move a stack to another node, with its volumes and paths; it is down meanwhile
     Move(data::MoveArgs),
-    /// Remove stacks; their volumes stay
-    #[command(visible_alias = "remove")]
-    Rm(remove::RemoveArgs),
-    /// Remove the project's stack; its volumes stay unless you add -v
-    Down(remove::RemoveArgs),
     /// Print Compose files merged, with their variables replaced
     Config(config::ConfigArgs),
+    /// As `docker stack deploy`, for Swarm's scripts; otherwise use `up`
+    Deploy(deploy::DeployArgs),
+    /// As `docker stack rm`, for Swarm's scripts; otherwise use `down`
+    #[command(visible_alias = "remove")]
+    Rm(remove::RemoveArgs),
 }
 
 /// Runs a subcommand.

@@ -35,7 +35,7 @@ enum Action {
     Ls(list::ListArgs),
     /// Measure how full volumes are
     Usage(list::ListArgs),
-    /// Save a volume to one compressed file; its pods are paused while the node copies it
+    /// Save a volume to one file, while its pods are paused; for regular backups, use `skep backup`
     Backup(backup::BackupArgs),
     /// Give a claim a new volume with the content of a backup, on any node
     Restore(restore::RestoreArgs),

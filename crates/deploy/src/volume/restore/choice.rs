@@ -128,7 +128,7 @@ fn warn_of_other_data(ctx: &Context, backups: &[Backup], chosen: &Backup, option
         {
             if named.len() < SHOWN_MAX && named.insert(source) {
                 ctx.warn(format_args!(
-                    "this backup has no files of {}; the last one with some is {}",
+                    "this backup has no files of {}; the last one with some is {}: --backup takes it",
                     options.name(source),
                     other.label.name
                 ));
