@@ -13,8 +13,10 @@ use skep_tests::{SLEEPER, Site, eventually};
 use self::gauges::GAUGES;
 use super::{
     notifications::{heard, start_receiver},
-    traffic::{self, MACHINES, lost_requests, requests},
+    traffic::{self, lost_requests, requests},
 };
+
+const MACHINES: [u8; 3] = [1, 2, 3];
 
 const ROUND: Duration = Duration::from_secs(40);
 const ROUNDS_PER_DRAIN: u32 = 5;
@@ -78,7 +80,7 @@ fn no_request_is_lost_and_resources_level_off() {
 
 fn under_traffic() -> Site {
     let mut site = Site::new();
-    traffic::start(&mut site, &format!("--history-size {HISTORY_SIZE}"));
+    traffic::start(&mut site, &MACHINES, &format!("--history-size {HISTORY_SIZE}"));
     let tenant = include_str!("tenant.yaml").replace("$IMAGE", SLEEPER);
     fs::write(site.shared("tenant.yaml"), tenant).expect("a writable directory");
     site

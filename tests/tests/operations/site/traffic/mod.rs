@@ -1,14 +1,12 @@
-//! Three servers that are also nodes, with a client on each that sends requests through a Service and an Ingress.
+//! Servers that are also nodes, with a client on each that sends requests through a Service and an Ingress.
 
 use std::fs;
 
 use skep_tests::{SLEEPER, Site};
 
-pub(super) const MACHINES: [u8; 3] = [1, 2, 3];
-
 /// Boots the machines, with these further flags of `skep up`, and waits until every client has been answered.
-pub(super) fn start(site: &mut Site, flags: &str) {
-    for machine in MACHINES {
+pub(super) fn start(site: &mut Site, machines: &[u8], flags: &str) {
+    for &machine in machines {
         site.boot(machine);
         let line = match machine {
             1 => "skep up --advertise 192.168.99.1".to_owned(),
@@ -22,16 +20,16 @@ pub(super) fn start(site: &mut Site, flags: &str) {
         1,
         "skep apply -f /mnt/traffic.yaml; skep rollout status deployment/web",
     );
-    wait_for_answers(site, 0);
+    wait_for_answers(site, machines, 0);
 }
 
 /// Waits until every client has been answered since the log of [`requests`] had this length.
-pub(super) fn wait_for_answers(site: &Site, offset: usize) {
+pub(super) fn wait_for_answers(site: &Site, machines: &[u8], offset: usize) {
     let clients = format!(
         "tail -c +{} /mnt/requests | grep ^ok | sort -u | wc -l",
         offset + 1
     );
-    site.until(1, &format!("[ $({clients}) = {} ]", MACHINES.len()));
+    site.until(1, &format!("[ $({clients}) = {} ]", machines.len()));
 }
 
 /// The clients' log, with a line for each request.
