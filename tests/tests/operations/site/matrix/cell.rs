@@ -164,7 +164,14 @@ fn link_fault(way: Way) -> Option<Fault> {
 }
 
 fn disk_fault(part: Part, way: Way, disk: &str) -> Option<Fault> {
-    let remove = format!("rm -r {disk}/filler");
+    // A write of the log that finds the disk full ends skep, and systemd starts it again.
+    let remove = match part {
+        Part::DataDisk => format!(
+            "rm -r {disk}/filler; if ! pgrep -f '^[^ ]*skep up'; then {} fi",
+            Part::Skep.restart()
+        ),
+        _ => format!("rm -r {disk}/filler"),
+    };
     // skep ends, and is started again as by systemd.
     let restart = match part {
         Part::DataDisk => format!(

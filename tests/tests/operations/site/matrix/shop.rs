@@ -1,7 +1,7 @@
 //! [`Shop`]: a site with an application, and a client that knows nothing of skep's insides.
 
 use serde_json::Value;
-use skep_tests::{Background, Clock, Outcome, SLEEPER, Site};
+use skep_tests::{Background, Clock, Outcome, SLEEPER, Site, preloadable, skep_binary};
 
 use super::{
     super::{
@@ -55,6 +55,9 @@ impl Shop {
     pub(super) fn open(layout: Layout, cells: &[Cell]) -> Self {
         let has = |part| cells.iter().any(|cell| cell.0 == part);
         let mut site = Site::new();
+        if has(Part::Clock) {
+            site.install(&preloadable(&skep_binary()));
+        }
         for machine in 1..=layout.machines {
             boot(&mut site, machine, has(Part::EngineDisk));
             let mut variables = Vec::new();
