@@ -42,7 +42,7 @@ const SERVER: &[&str] = &[
     "run offline seal",
     "listeners dashboard hooks rest grpc metrics",
     "tasks",
-    "agent_sessions telemetry verdict alerts write dynamic_admission image_policy pod_security images usage history read outbound streams agent_registry network",
+    "verdict agent_sessions telemetry alerts write dynamic_admission image_policy pod_security images usage history read outbound streams agent_registry network",
     "authorize login join members format membership identity shared_settings peers",
     "client_process replica config audit clock stamp scale shares blocking failure error",
 ];

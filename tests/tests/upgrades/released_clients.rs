@@ -132,6 +132,8 @@ fn every_command_and_flag_of_a_release_is_still_accepted() {
     let today = released::under_test();
     let mut present = Vec::new();
     commands(&today, &[], &mut present);
+    // An alias of `zone`, which help does not list.
+    commands(&today, &["site".to_owned()], &mut present);
     let present: BTreeMap<_, _> = present.into_iter().collect();
     let mut faults = Vec::new();
     for (path, flags) in &all {

@@ -211,9 +211,9 @@ END
 skep stack up -d; skep stack exec db sh -c 'echo orders >/data/rows; busybox chown -R 33:44 /data; busybox chmod 750 /data'");
     assert_contains(
         &site.ok(1, "cd my_shop; skep stack down"),
-        "skep stack rm --hand-back my-shop",
+        "skep stack down --hand-back my-shop",
     );
-    let seen = site.ok(1, "cd my_shop; skep stack rm --hand-back my-shop >&2; /mnt/compose up -d >&2
+    let seen = site.ok(1, "cd my_shop; skep stack down --hand-back my-shop >&2; /mnt/compose up -d >&2
         /mnt/compose exec -T db sh -c 'cat /data/rows; busybox stat -c %u:%g:%a /data /data/rows'; docker volume ls -q | grep shop");
     assert_eq!(seen, "orders\n33:44:750\n33:44:644\nmy_shop_my_data\n");
 }
