@@ -257,7 +257,7 @@ codes! {
         "Such a workload has too few available pods, or its rollout has failed.",
         "Describe the pod that the finding names.";
     WorkloadStarting: Warning,
-        "Such a workload lacks pods, and is less than 5 minutes old, or is a Deployment whose rollout has advanced within that time.",
+        "Such a workload lacks pods, and is less than 5 minutes old, or is a Deployment whose rollout has advanced within that time. This ends once a pod that was ready fails.",
         "Wait.";
     PodNotReady: Critical,
         "Any other pod keeps failing, is not ready 3 minutes after its creation, or has run unready for 20 s since it was ready.",

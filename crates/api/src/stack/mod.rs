@@ -14,7 +14,7 @@ pub use network::{
     ALL_PORTS, ALLOW_NETWORKS, BALANCED, ENGINE_SOCKET, EngineNetwork, NETWORK_LABEL, NETWORK_OPTIONS,
     NETWORKS, NetworkOptions, STABLE_ADDRESS, Subnet, owns_network,
 };
-pub use obstacle::{container_failure, obstacle};
+pub use obstacle::{container_failure, obstacle, unready_since};
 pub use options::{CONTAINER_OPTIONS, ContainerOptions, Device, HealthCheck, Lifetime, Restart};
 
 pub use crate::marks::{

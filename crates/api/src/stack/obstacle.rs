@@ -28,7 +28,7 @@ pub fn obstacle(pod: &Pod, container: Option<&ContainerStatus>, now: Time) -> Op
             pod.spec.node_name
         ));
     }
-    container_obstacle(container?)
+    container_obstacle(container?, unready_since(pod))
 }
 
 /// How a container in this state has failed. One that the engine could not start has a message instead of a log.
@@ -43,7 +43,14 @@ pub fn container_failure(state: &ContainerState) -> Option<String> {
     Some(format!("exited with code {code}{why}"))
 }
 
-fn container_obstacle(container: &ContainerStatus) -> Option<String> {
+/// Since when a pod that has been ready is not. `Ready` begins as false, so a change after the pod's initialization means that it has been true.
+pub fn unready_since(pod: &Pod) -> Option<Time> {
+    let unready = condition(pod, "Ready", ConditionStatus::False)?.last_transition_time?;
+    let initialized = Condition::find(&pod.status.conditions, "Initialized")?.last_transition_time?;
+    (unready > initialized).then_some(unready)
+}
+
+fn container_obstacle(container: &ContainerStatus, unready_since: Option<Time>) -> Option<String> {
     let state = &container.state;
     if let Some(waiting) = &state.waiting {
         let crash = container_failure(&container.last_state).filter(|_| waiting.reason == "CrashLoopBackOff");
@@ -52,8 +59,15 @@ fn container_obstacle(container: &ContainerStatus) -> Option<String> {
             None => (!waiting.message.is_empty()).then(|| format!("{}: {}", waiting.reason, waiting.message)),
         };
     }
-    let is_unready = state.running.is_some() && !container.ready;
-    container_failure(state).or_else(|| is_unready.then(|| "waiting for its health check".to_owned()))
+    container_failure(state).or_else(|| {
+        let running = state.running.as_ref().filter(|_| !container.ready)?;
+        let has_passed = running.started_at.is_some() && unready_since > running.started_at;
+        Some(if has_passed {
+            "unhealthy: it fails its health check".to_owned()
+        } else {
+            "waiting for its health check".to_owned()
+        })
+    })
 }
 
 /// True if the pod's node has stopped reporting, or is late with its first report on the pod.

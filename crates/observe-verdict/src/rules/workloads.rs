@@ -8,7 +8,7 @@ use skep_api::{
     duration::human,
     health::Health,
     rollout,
-    stack::{Ending, SERVICE, STACK},
+    stack::{Ending, SERVICE, STACK, unready_since},
 };
 use skep_net_plan::attachment::ATTACHED;
 use skep_observe_metrics::summary::{is_failing, is_suspended};
@@ -114,11 +114,13 @@ fn stack_remedy(meta: &ObjectMeta) -> Option<String> {
     ))
 }
 
-/// A Deployment says whether it is rolling out, which with `Recreate` takes all its pods. For other kinds, only their age tells.
+/// A Deployment says whether it is rolling out, which with `Recreate` takes all its pods. For other kinds, only their age tells,
+/// or a pod that has been ready.
 fn workload_code(workload: &Object, unready: Option<&Pod>, now: Time) -> Code {
     let progressing = Deployment::from_object(workload)
         .and_then(|one| Condition::find(&one.status.conditions, "Progressing"));
-    let has_served = progressing.is_some_and(|condition| condition.reason == "NewReplicaSetAvailable");
+    let has_served = progressing.is_some_and(|condition| condition.reason == "NewReplicaSetAvailable")
+        || unready.and_then(unready_since).is_some();
     let rolling = progressing.filter(|condition| condition.status == ConditionStatus::True);
     let began = rolling
         .and_then(|condition| condition.last_update_time)
@@ -183,12 +185,7 @@ fn is_late(pod: &Pod, now: Time) -> bool {
         .metadata
         .creation_timestamp
         .is_some_and(|created| now.since(created) > POD_START);
-    let changed = |name| Condition::find(&pod.status.conditions, name).and_then(|it| it.last_transition_time);
-    match changed("Ready").zip(changed("Initialized")) {
-        // `Ready` begins as false, so a later change means that it has been true.
-        Some((unready, initialized)) if unready > initialized => now.since(unready) > POD_UNREADY_MAX,
-        _ => is_old,
-    }
+    unready_since(pod).map_or(is_old, |unready| now.since(unready) > POD_UNREADY_MAX)
 }
 
 /// A pod stays ready when it loses a device, a second interface or its lease.

@@ -1,7 +1,7 @@
 //! The findings about workloads and pods.
 
 use serde_json::{Value, json};
-use skep_api::{CronJob, Deployment, Job, Namespace, Object, Pod};
+use skep_api::{CronJob, Deployment, Job, Namespace, Object, Pod, StatefulSet};
 use skep_observe_verdict::findings;
 use skep_state::State;
 use skep_test_kit::{at, job, pod};
@@ -148,6 +148,38 @@ fn a_new_workload_that_cannot_get_its_image_is_down_and_not_starting() {
     for reason in ["ErrImagePull", "ImagePullBackOff"] {
         assert_eq!(found(reason), "WorkloadDown deployment/default/web");
     }
+}
+
+#[test]
+fn a_new_workload_whose_pod_has_passed_its_health_check_is_down_when_it_fails_it() {
+    let found = |started, unready| {
+        let db = object::<StatefulSet>("db", json!({ "spec": { "replicas": 1 } }));
+        let owner = json!({ "apiVersion": "apps/v1", "kind": "StatefulSet", "name": "db", "uid": db.meta().uid, "controller": true });
+        let status = json!({
+            "phase": "Running",
+            "containerStatuses": [{ "name": "db", "state": { "running": { "startedAt": at(started) } } }],
+            "conditions": [
+                { "type": "Initialized", "status": "True", "lastTransitionTime": at(2) },
+                { "type": "Ready", "status": "False", "lastTransitionTime": at(unready) },
+            ],
+        });
+        let pod = json!({ "metadata": { "ownerReferences": [owner] }, "status": status });
+        lines(&judge([db, object::<Pod>("db-0", pod)], 60))
+    };
+    let problem = "StatefulSet default/db: 0 of 1 pods are available; db-0";
+    assert_eq!(
+        found(1, 2),
+        format!("WorkloadStarting: {problem}: waiting for its health check\n")
+    );
+    assert_eq!(
+        found(1, 45),
+        format!("WorkloadDown: {problem}: unhealthy: it fails its health check\n")
+    );
+    // After a restart.
+    assert_eq!(
+        found(50, 45),
+        format!("WorkloadDown: {problem}: waiting for its health check\n")
+    );
 }
 
 #[test]
