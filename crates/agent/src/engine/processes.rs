@@ -1,7 +1,7 @@
 //! Watches the processes of containers and their shims from outside the engine, which reports nothing while it or a shim hangs.
 //!
 //! A healthy shim is never called, as a node may have hundreds. One is probed if it is halted, has not reported a container's
-//! death, or keeps a start or a stop waiting.
+//! death, keeps a start or a stop waiting, or has a container that is paused for a backup.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -137,10 +137,14 @@ impl ProcessWatch {
         self.probes
             .retain(|shim, probe| by_shim.contains_key(shim) && !probe.is_answered());
         let overdue = self.shims.overdue();
+        // Docker holds a container's lock while it pauses or resumes it, so a call that hangs there holds up all others.
+        let storage = self.runtime.storage();
+        let is_paused = |run: &Run| storage.is_some_and(|engine| engine.is_paused(&run.id));
         let mut closed = BTreeSet::new();
         for (shim, members) in by_shim {
             let is_halted = members.iter().any(|(_, process)| process.is_shim_halted);
-            let is_suspect = |(run, process): &&Sighting| process.is_dead || overdue.may_wait_for(run);
+            let is_suspect =
+                |(run, process): &&Sighting| process.is_dead || overdue.may_wait_for(run) || is_paused(run);
             if !is_halted && !self.probes.contains_key(&shim) && !members.iter().any(is_suspect) {
                 continue;
             }
@@ -197,7 +201,7 @@ impl Probe {
 #[cfg(test)]
 mod tests {
     use skep_agent_node::spec::label;
-    use skep_agent_runtime::{Container, RunState};
+    use skep_agent_runtime::{Container, EngineStorage, RunState};
     use skep_api::Time;
     use skep_test_engine::{FakeRuntime, Hang};
 
@@ -307,6 +311,15 @@ mod tests {
         assert_eq!(node.place("db"), Some(0));
         let _start = node.shims.call("db", Duration::ZERO);
         assert_eq!(node.faults_after(41).await, ["7"]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_paused_container_is_a_fault_only_if_its_shim_does_not_answer() {
+        let node = node(HEALTHY, Hang::Nothing);
+        node.runtime.pause("web").await.unwrap();
+        assert!(node.faults_after(100).await.is_empty());
+        node.runtime.hang(Hang::Shim(SHIM));
+        assert_eq!(node.faults_after(45).await, ["7"]);
     }
 
     #[tokio::test(start_paused = true)]
