@@ -19,7 +19,7 @@ impl<'a> ForeignBackup<'a> {
         format!("{}; {}", self.problem(), Self::remedy(schedule))
     }
 
-    /// What has been found, and the possible causes.
+    /// Names the backup, and the possible causes.
     pub fn problem(self) -> String {
         format!(
             "{PREFIX}{}, which this copy of the schedule has not made: the cluster was restored, has gone back to an older disk, or is a clone",

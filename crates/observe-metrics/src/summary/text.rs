@@ -249,13 +249,7 @@ impl Display for StoreHealth {
 
 impl Display for Backups {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        if let Some(ForeignBackup(name)) = ForeignBackup::in_error(&self.error) {
-            let schedule = &self.schedule;
-            return write!(
-                f,
-                "{schedule} WAITS for a restore or a take-over; the last good one is {name}"
-            );
-        }
+        let foreign = ForeignBackup::in_error(&self.error);
         match self.age_seconds.map(Duration::from_secs) {
             Some(age) if self.damaged => write!(
                 f,
@@ -263,10 +257,15 @@ impl Display for Backups {
                 self.schedule,
                 human(age)
             )?,
+            _ if let Some(ForeignBackup(name)) = foreign => {
+                write!(f, "the last good one of {} is {name}", self.schedule)?;
+            }
             Some(age) => write!(f, "the last good one of {} is {} old", self.schedule, human(age))?,
             None => write!(f, "{} has NO good one yet", self.schedule)?,
         }
-        if !self.error.is_empty() {
+        if foreign.is_some() {
+            write!(f, "; it WAITS for a restore or a take-over")?;
+        } else if !self.error.is_empty() {
             write!(f, "; its last attempt FAILED: {}", self.error)?;
         }
         if self.suspended {

@@ -6,7 +6,10 @@ use skep_api::{
     Certificate, ImagePolicy, Ingress, NetworkPolicy, NodePool, Object, PersistentVolumeClaim, ScanReport,
     ServiceType, well_known::POOL,
 };
-use skep_observe_metrics::{Summary, Window};
+use skep_observe_metrics::{
+    Summary, Window,
+    summary::{Backups, ForeignBackup},
+};
 use skep_test_kit::{at, deployment, namespace, node, pod, service};
 
 use crate::{object, report, state};
@@ -189,5 +192,19 @@ fn the_pods_of_a_silent_node_are_unknown() {
     assert!(
         text.contains("Pods: 1 running, 1 pending, 0 failed, 2 unknown\n"),
         "{text}"
+    );
+}
+
+#[test]
+fn a_schedule_that_waits_names_the_backup_in_its_repository() {
+    let backups = Backups {
+        schedule: "nightly".to_owned(),
+        error: ForeignBackup("monday").error("nightly"),
+        suspended: true,
+        ..Backups::default()
+    };
+    assert_eq!(
+        backups.to_string(),
+        "the last good one of nightly is monday; it WAITS for a restore or a take-over; it is suspended"
     );
 }
