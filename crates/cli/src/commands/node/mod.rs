@@ -139,7 +139,7 @@ fn removal_summary(name: &str, response: &RemoveNodeResponse, is_server: bool) -
     if response.known && is_server {
         format!(
             "node {name} removed{pods}: its machine is still a server. If it has a new disk, its node registers again by itself; \
-             if it is lost, also run `skep member remove {name}`"
+             with its old disk, only once you move agent/identity out of its data directory and restart skep; if it is lost, also run `skep member remove {name}`"
         )
     } else if response.known {
         format!("node {name} removed{pods}: its machine needs a new join token to come back")
