@@ -40,19 +40,19 @@ fn services(all: &[Item]) -> Vec<Service> {
     let service = |(workload, index): (&Item, usize)| {
         let own = |kind| {
             all.iter()
-                .filter(|item| item.id.kind == kind && item.label(SERVICE) == Some(&workload.id.name))
+                .filter(move |item| item.id.kind == kind && item.label(SERVICE) == Some(&workload.id.name))
                 .cloned()
-                .collect()
+        };
+        // The Service behind a host name opens no port.
+        let opens_ports = |item: &Item| {
+            let service = item.get::<skep_api::Service>();
+            index == 0 && service.is_some_and(|service| service.spec.r#type != ServiceType::ClusterIP)
         };
         Service {
             workload: workload.clone(),
             index,
-            pods: own(Kind::Pod),
-            published: if index == 0 {
-                own(Kind::Service)
-            } else {
-                Vec::new()
-            },
+            pods: own(Kind::Pod).collect(),
+            published: own(Kind::Service).filter(opens_ports).collect(),
         }
     };
     let mut services: Vec<Service> = all
