@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use anyhow::{Context as _, ensure};
+use anyhow::{Context as _, bail, ensure};
 use skep_client::Context;
-use skep_proto::InfoRequest;
+use skep_proto::{ExistingFiles, InfoRequest};
 use skep_volume_backup::{Backup, Source};
 
 use super::Options;
@@ -13,7 +13,7 @@ use super::Options;
 /// For the site, each namespace comes from the last one that is complete for it. This cluster's own come first.
 ///
 /// # Errors
-/// As [`latest`].
+/// As [`latest`]; also if, without a name, data would be replaced by a backup from after its loss.
 pub async fn choose(
     ctx: &Context,
     mut backups: Vec<Backup>,
@@ -64,6 +64,15 @@ pub async fn choose(
             backup.label.name, older.label.name
         ));
     }
+    if options.existing == ExistingFiles::SetAside
+        && let Some(earlier) = before_emptied(&backups, &chosen, options)
+    {
+        let (last, earlier) = (&chosen.label.name, &earlier.label.name);
+        bail!(
+            "nothing was restored, as the data was already empty at the last backup: pass --backup {earlier} for the last one with files, \
+             or --backup {last} to empty the data"
+        );
+    }
     warn_of_other_data(ctx, &backups, &chosen, options);
     Ok(chosen)
 }
@@ -99,6 +108,25 @@ fn last_of<'a>(
         Some(name) => format!("there is no backup {name}: see `skep backup ls`"),
         None => "there is no good backup: pass --backup with a partial one of `skep backup ls`".to_owned(),
     })
+}
+
+/// If all the wanted data is empty in the chosen backup: the last good one before it in which some has files.
+fn before_emptied<'a>(backups: &'a [Backup], chosen: &Backup, options: &Options) -> Option<&'a Backup> {
+    let wanted = Vec::from_iter(chosen.sources().filter(|source| options.covers(source)));
+    if wanted
+        .iter()
+        .any(|source| chosen.has_files(source) != Some(false))
+    {
+        return None;
+    }
+    let earlier = backups.iter().take_while(|other| other.label != chosen.label);
+    let has_files = |other: &Backup, source: &Source| {
+        other.has_files(source) == Some(true) && other.is_complete_for(source.namespace())
+    };
+    earlier
+        .filter(|other| other.label.is_of_same_series(&chosen.label))
+        .filter(|other| wanted.iter().any(|source| has_files(other, source)))
+        .last()
 }
 
 /// Names the partial backup that is newer, and the older ones with data that the chosen one lacks.

@@ -9,8 +9,8 @@ use anyhow::{Context as _, ensure};
 use serde_json::{Value, json};
 use skep_api::marks::LACKS_OWNERS;
 use skep_api::{
-    Kind, ObjectKey, PersistentVolume, Service, ServiceType, VolumePhase, format::COUNTERPARTS_SINCE,
-    stack::DIRECTORY,
+    Ingress, Kind, ObjectKey, PersistentVolume, Resource, Service, ServiceType, VolumePhase,
+    format::COUNTERPARTS_SINCE, stack::DIRECTORY,
 };
 use skep_client::{
     Context, Header, ResourceId, errors, live, reads,
@@ -279,7 +279,7 @@ impl<'a> Creator<'a> {
         if is_in_scope && passwords::was_generated_again(object.saved, live) {
             return passwords::restore(self.restore, object.saved, live).await;
         }
-        if was_edited && !NOT_COMPARED.contains(&object.kind()) && content(live).ne(content(object.saved)) {
+        if was_edited && !NOT_COMPARED.contains(&object.kind()) && differs(live, object.saved) {
             self.differing.extend(name_for(options, object));
         }
         Ok(())
@@ -385,6 +385,32 @@ fn id_of(object: &Restored<'_>) -> anyhow::Result<ResourceId> {
 fn content(object: &Value) -> impl Iterator<Item = (&String, &Value)> {
     let fields = object.as_object().into_iter().flatten();
     fields.filter(|(name, _)| !["apiVersion", "metadata", "status"].contains(&name.as_str()))
+}
+
+/// Leaves out what a server assigns to an object that is created again: a Service's addresses and node ports, and the default class of an Ingress.
+fn differs(live: &Value, saved: &Value) -> bool {
+    fn both<K: Resource>(live: &Value, saved: &Value) -> Option<[K; 2]> {
+        let header = Header::of(saved);
+        let is_recreated = header.kind() == K::KIND.as_str() && header.uid() != Header::of(live).uid();
+        let read = |object: &Value| is_recreated.then(|| live::typed(object.clone()).ok())?;
+        Some([read(live)?, read(saved)?])
+    }
+    if let Some(services) = both(live, saved) {
+        let [live, saved] = services.map(|Service { mut spec, .. }| {
+            spec.cluster_ip.clear();
+            spec.cluster_ips.clear();
+            spec.health_check_node_port = 0;
+            spec.ports.iter_mut().for_each(|port| port.node_port = 0);
+            spec
+        });
+        return live != saved;
+    }
+    if let Some([live, mut saved]) = both::<Ingress>(live, saved) {
+        let class = &mut saved.spec.ingress_class_name;
+        *class = class.take().or_else(|| live.spec.ingress_class_name.clone());
+        return live.spec != saved.spec;
+    }
+    content(live).ne(content(saved))
 }
 
 fn take_settings(live: &mut Value, wanted: &Value) {

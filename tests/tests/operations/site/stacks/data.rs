@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use skep_tests::{assert_contains, kubernetes::in_repository};
+use skep_tests::{assert_contains, assert_fails, kubernetes::in_repository};
 
 use crate::site::{founded, join};
 
@@ -281,4 +281,34 @@ release 1 true; release 2 'echo column $((40 + 2)) exists; exit 1'"#,
         );
         site.ok(1, &format!("skep app status {kind} -n {kind}"));
     }
+}
+
+#[test]
+fn data_that_was_lost_before_the_last_backup_is_not_replaced_by_nothing() {
+    let site = founded();
+    site.ok(
+        1,
+        "mkdir notes; cd notes; cat >compose.yaml <<END
+services:
+  web: {image: $IMAGE, entrypoint: [sleep, 1d], init: true, volumes: ['pages:/pages'], labels: {skep.io/host: 'notes.example.com:80'}}
+volumes: {pages: {}}
+END
+skep stack up --wait; skep stack exec web sh -c 'echo milk >/pages/list'
+echo a long password | skep stack backup --nightly /mnt/backup
+skep stack exec web rm /pages/list; skep stack backup",
+    );
+    let refused = site.run(1, "cd notes; skep stack restore --replace");
+    assert_fails(&refused, "the data was already empty at the last backup");
+    let mut words = refused.stderr.split_whitespace();
+    let earlier = words.find(|word| *word == "--backup").and(words.next()).unwrap();
+
+    let restored = site.ok(
+        1,
+        &format!("cd notes; skep stack down -v; skep stack up --wait; skep stack restore --replace --backup {earlier} 2>&1"),
+    );
+    assert!(!restored.contains("changed since the backup"), "{restored}");
+    assert_eq!(
+        site.until(1, "cd notes; skep stack exec web cat /pages/list"),
+        "milk\n"
+    );
 }
