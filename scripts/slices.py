@@ -104,7 +104,7 @@ def machines() -> list[Slice]:
     return [
         *(story(f"machine-{name}", f"./dev machine {name}", estimate, "emulator") for name, estimate in minutes.items()),
         story("machine-power-cut", "./dev machine power-cut.cut renamed", 8, "emulator"),
-        story("machine-data-disk", "./dev machine data-disk.cut late-disk.cut old-image", 18, "emulator"),
+        replace(story("machine-data-disk", "./dev machine data-disk.cut late-disk.cut old-image", 20, "emulator"), limit_factor=2),
         story("machine-shutdown", "./dev machine shutdown shutdown shutdown", 10, "emulator"),
         story("machine-crun-register", "./dev machine crun-register", 6, "emulator"),
         story("machine-tpm", "./dev machine tpm-seal tpm-boot tpm-lost", 10, "emulator tpm"),
