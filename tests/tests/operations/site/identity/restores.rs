@@ -125,7 +125,7 @@ fn a_new_machine_of_the_same_name_makes_no_backup_before_all_schedules_data_is_b
     await_row(&site, "plant", "new");
     assert_fails(
         &site.run(1, "skep backup now hourly"),
-        "If its data is not back yet",
+        "if its data is not back yet",
     );
 
     site.run(1, hourly);
