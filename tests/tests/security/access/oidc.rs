@@ -201,6 +201,9 @@ fn the_scripts_of_the_ci_examples_deploy_from_the_bound_branch_alone() {
     };
     let cluster = document(site.0.config())["clusters"][0]["cluster"].take();
     fs::create_dir(site.0.path("deploy")).unwrap();
+    // `SKEP_BIN` may have another name.
+    fs::create_dir(site.0.path("bin")).unwrap();
+    std::os::unix::fs::symlink(skep_binary(), site.0.path("bin/skep")).unwrap();
     for (name, pointer, subject) in [
         (
             "github-actions",
@@ -237,10 +240,7 @@ fn the_scripts_of_the_ci_examples_deploy_from_the_bound_branch_alone() {
                 .args(["-ec", example.pointer(pointer).unwrap().as_str().unwrap()])
                 .current_dir(site.0.path(""));
             shell
-                .env(
-                    "PATH",
-                    format!("{}:/usr/bin:/bin", skep_binary().with_file_name("").display()),
-                )
+                .env("PATH", format!("{}:/usr/bin:/bin", site.0.path("bin").display()))
                 .env("SKEP_CONFIG", "skep.conf");
             shell
                 .env("SKEP_SERVER_URL", cluster["server"].as_str().unwrap())
