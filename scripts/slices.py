@@ -138,10 +138,10 @@ def all_slices() -> list[Slice]:
         machines(),
         matrix(),
         fuzzers(),
-        shards("docker-28", "--engine 28", 4, 8),
+        shards("docker-28", "--engine 28", 8, 10),
         [story(f"program-{name}", f"./dev programs {name}", 4, "programs") for name in stems("tests/programs/*.yaml")],
         pairs(),
-        shards("tests", "--workspace", 4, 9),
+        shards("tests", "--workspace", 8, 11),
         [*shards("docker-28-long", f"--engine 28 {long}", 4, 8), tests("docker-28-twenty-machines", f"--engine 28 {twenty}", 15)],
     ]
     return [one for turn in zip_longest(*families) for one in turn if one]
