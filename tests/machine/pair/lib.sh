@@ -4,6 +4,8 @@ declare -A address=([a]=192.168.7.1 [b]=192.168.7.2) other=([a]=b [b]=a)
 
 say() { printf '# %s\n' "$*"; }
 skep() { "$program" "$@"; }
+# In a process group of its own, the command would miss Ctrl-C, and the machines would run on.
+timeout() { command timeout --foreground "$@"; }
 fail() { printf 'FAILED: %s\n' "$*"; describe_all; exit 1; }
 
 describe_all() {
