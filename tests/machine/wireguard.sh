@@ -232,3 +232,13 @@ eventually has_endpoint a b
 eventually has_endpoint b a
 eventually downloads a b
 say "the tunnel moves to IPv6"
+
+# Both ends have lost their session, and hold an address at which nobody answers.
+for node in a b; do
+  device=$(devices "$node")
+  key=$(at "$node" /story/wg show "$device" peers)
+  at "$node" /story/wg set "$device" peer "$key" remove peer "$key" endpoint "[fd00:$node::9]:7446"
+done
+eventually has_endpoint a b
+eventually downloads a b
+say "a dead endpoint is replaced"

@@ -23,6 +23,8 @@ use crate::{
 const POLL_EVERY: Duration = Duration::from_millis(250);
 /// How often a failure is tried again, and a stalled transition checked.
 const RETRY_EVERY: Duration = Duration::from_secs(5);
+/// How often settled devices are checked for peers that have fallen silent at an endpoint that the kernel has learned.
+const CHECK_EVERY: Duration = Duration::from_secs(60);
 /// When a missing handshake is reported. The kernel tries every five seconds.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The most nodes that a report names.
@@ -96,6 +98,8 @@ impl Wireguard {
             self.timer.set(RETRY_EVERY);
         } else if !pending.is_empty() {
             self.timer.set(POLL_EVERY);
+        } else if !self.devices.is_empty() {
+            self.timer.set(CHECK_EVERY);
         }
         let report = self.tunnels(&encryption, pending.is_empty(), problem.unwrap_or_default());
         let is_cut_off = encryption.is_enforced() && self.devices.is_empty();

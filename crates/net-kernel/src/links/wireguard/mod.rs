@@ -120,7 +120,7 @@ fn start(socket: &mut Socket, node: &Node, link: &Link, doing: &str) -> Result<(
     socket.execute(messages).doing(doing)
 }
 
-/// An endpoint is set only when it has changed: the one that the kernel has learned is the only way to a node behind NAT.
+/// The endpoint that the kernel has learned stays while it works, as it is the only way to a node behind NAT.
 fn changes<'a>(
     wanted: &'a [WireguardPeer],
     found: &BTreeMap<WireguardKey, FoundPeer>,
@@ -129,21 +129,88 @@ fn changes<'a>(
 ) -> Vec<PeerChange<'a>> {
     let wanted = BTreeMap::from_iter(wanted.iter().map(|peer| (peer.key, peer)));
     let gone = found.keys().filter(|key| !wanted.contains_key(key));
-    let changed = wanted.values().filter_map(|&peer| {
+    let mut changes = Vec::from_iter(gone.copied().map(PeerChange::Remove));
+    for peer in wanted.into_values() {
         let Some(there) = found.get(&peer.key) else {
-            return Some(PeerChange::Set(peer));
+            changes.push(PeerChange::Set(peer));
+            continue;
         };
-        let has_moved = match configured.get(&peer.key) {
-            Some(before) => *before != peer.endpoint,
-            // Of the agent before: its endpoint stays if it works.
-            None => now.saturating_sub(there.handshake) > SESSION,
-        };
-        match (has_moved, there.blocks != peer.pods) {
+        let before = configured.get(&peer.key);
+        let family = there.endpoint.map(|endpoint| endpoint.is_ipv4());
+        if before != Some(&peer.endpoint) && family != Some(peer.endpoint.is_ipv4()) {
+            // The session has to end, or the peer's next packet would move the endpoint back.
+            changes.extend([PeerChange::Remove(peer.key), PeerChange::Set(peer)]);
+            continue;
+        }
+        let has_moved = before.is_some_and(|before| *before != peer.endpoint);
+        let is_silent = now.saturating_sub(there.handshake) > SESSION;
+        let moves = (has_moved || is_silent) && there.endpoint != Some(peer.endpoint);
+        changes.extend(match (moves, there.blocks != peer.pods) {
             (true, true) => Some(PeerChange::Set(peer)),
             (true, false) => Some(PeerChange::Move(peer.key, peer.endpoint)),
             (false, true) => Some(PeerChange::Blocks(peer)),
             (false, false) => None,
+        });
+    }
+    changes
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const KEY: WireguardKey = WireguardKey([1; 32]);
+    const OWN: &str = "192.0.2.2:7446";
+    const OTHER: &str = "198.51.100.1:31000";
+    const IPV6: &str = "[fd00:b::2]:7446";
+
+    fn peer(endpoint: &str) -> [WireguardPeer; 1] {
+        [WireguardPeer {
+            key: KEY,
+            endpoint: endpoint.parse().unwrap(),
+            pods: Vec::new(),
+        }]
+    }
+
+    /// `before` is `None` in a new process.
+    fn plan<'a>(
+        wanted: &'a [WireguardPeer],
+        before: Option<&str>,
+        learned: &str,
+        handshake_age: u64,
+    ) -> Vec<PeerChange<'a>> {
+        let now = Duration::from_secs(1_800_000_000);
+        let found = FoundPeer {
+            handshake: now.saturating_sub(Duration::from_secs(handshake_age)),
+            endpoint: learned.parse().ok(),
+            blocks: Vec::new(),
+        };
+        let configured = Endpoints::from_iter(before.map(|before| (KEY, before.parse().unwrap())));
+        changes(wanted, &[(KEY, found)].into(), &configured, now)
+    }
+
+    #[test]
+    fn a_learned_endpoint_stays_while_it_works() {
+        let wanted = peer(OWN);
+        let moved = [PeerChange::Move(KEY, wanted[0].endpoint)];
+        for before in [None, Some(OWN)] {
+            assert_eq!(plan(&wanted, before, OTHER, 180), []);
+            assert_eq!(plan(&wanted, before, OTHER, 181), moved);
+            assert_eq!(plan(&wanted, before, OWN, 181), []);
         }
-    });
-    gone.copied().map(PeerChange::Remove).chain(changed).collect()
+        assert_eq!(plan(&wanted, Some(OWN), IPV6, 0), []);
+        assert_eq!(plan(&wanted, Some(OTHER), OTHER, 0), moved);
+    }
+
+    #[test]
+    fn an_address_of_the_other_family_begins_a_new_session() {
+        let wanted = peer(IPV6);
+        for before in [None, Some(OWN)] {
+            assert_eq!(
+                plan(&wanted, before, OWN, 0),
+                [PeerChange::Remove(KEY), PeerChange::Set(&wanted[0])]
+            );
+            assert_eq!(plan(&wanted, before, IPV6, 0), []);
+        }
+    }
 }

@@ -58,11 +58,14 @@ pub(super) struct Control {
 pub(super) struct FoundPeer {
     /// The last handshake, since the Unix epoch; zero before the first.
     pub(super) handshake: Duration,
+    /// Where its last packet came from, or what was set since.
+    pub(super) endpoint: Option<SocketAddr>,
     /// Its allowed IPs, in the order in which they were added.
     pub(super) blocks: Vec<Cidr>,
 }
 
 /// A change of one peer.
+#[derive(Debug, PartialEq)]
 pub(super) enum PeerChange<'a> {
     /// Adds it, or replaces all its settings.
     Set(&'a WireguardPeer),
@@ -126,6 +129,7 @@ impl Control {
         for (key, part) in parts.into_iter().flat_map(|(_, peers)| peers) {
             let whole = peers.entry(key).or_default();
             whole.handshake = whole.handshake.max(part.handshake);
+            whole.endpoint = whole.endpoint.or(part.endpoint);
             whole.blocks.extend(part.blocks);
         }
         Ok((own, peers))
@@ -190,6 +194,12 @@ fn socket_address(address: SocketAddr) -> Vec<u8> {
     [&start, before, &bytes(address.ip()), after].concat()
 }
 
+fn parse_socket_address(body: &[u8]) -> Option<SocketAddr> {
+    let port = u16::from_be_bytes(*body.get(2..)?.first_chunk()?);
+    let ip = body.get(8..24).or_else(|| body.get(4..8))?;
+    Some(SocketAddr::new(address(ip)?, port))
+}
+
 fn parse_peer(body: &[u8]) -> Option<(WireguardKey, FoundPeer)> {
     let seconds = find(body, peer::HANDSHAKE).and_then(<[u8]>::first_chunk);
     let parse_block = |one| {
@@ -200,6 +210,7 @@ fn parse_peer(body: &[u8]) -> Option<(WireguardKey, FoundPeer)> {
     };
     let found = FoundPeer {
         handshake: Duration::from_secs(seconds.map_or(0, |seconds| u64::from_ne_bytes(*seconds))),
+        endpoint: find(body, peer::ENDPOINT).and_then(parse_socket_address),
         blocks: items(body, peer::BLOCKS).filter_map(parse_block).collect(),
     };
     Some((key(body, peer::KEY)?, found))
@@ -212,4 +223,17 @@ fn key(body: &[u8], kind: u16) -> Option<WireguardKey> {
 /// The items of an attribute that is a list.
 fn items(body: &[u8], kind: u16) -> impl Iterator<Item = &[u8]> {
     attributes(find(body, kind).unwrap_or_default()).map(|(_, item)| item)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_endpoint_is_read_as_it_is_written() {
+        for text in ["192.0.2.1:7446", "[fd00:b::2]:7447"] {
+            let endpoint = text.parse().unwrap();
+            assert_eq!(parse_socket_address(&socket_address(endpoint)), Some(endpoint));
+        }
+    }
 }
