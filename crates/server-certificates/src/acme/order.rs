@@ -198,35 +198,37 @@ impl<'a> Ordering<'a> {
         Ok(open)
     }
 
-    /// Requests validation of the challenges, and waits for the result.
+    /// Has the server validate the challenges. A failed one comes as an error of the order or, from a server that validates
+    /// before it answers, of the request: only the authorizations say which name it is.
     async fn confirm(&mut self) -> Result<(), AcmeError> {
+        match self.validate().await {
+            Ok(()) => Ok(()),
+            Err(error) => Err(self.unconfirmed().await.unwrap_or(error)),
+        }
+    }
+
+    /// Requests validation of the challenges, and waits for the result.
+    async fn validate(&mut self) -> Result<(), AcmeError> {
         let server = self.server;
+        let failure = |error| server.failure(&error);
         let mut authorizations = self.order.authorizations();
         while let Some(authorization) = authorizations.next().await {
-            let mut authorization = authorization.map_err(|error| server.failure(&error))?;
+            let mut authorization = authorization.map_err(failure)?;
             if authorization.status != AuthorizationStatus::Pending {
                 continue;
             }
             let proof = proof_of(server, self.proofs, &authorization.identifier().to_string())?;
             if let Some(mut challenge) = authorization.challenge(challenge_type(proof).0) {
-                challenge
-                    .set_ready()
-                    .await
-                    .map_err(|error| server.failure(&error))?;
+                challenge.set_ready().await.map_err(failure)?;
             }
         }
-        match self.order.poll_ready(&retry_policy(ORDER_TIMEOUT)).await {
-            Ok(OrderStatus::Ready) => Ok(()),
-            outcome => {
-                let unconfirmed = self.unconfirmed().await;
-                Err(unconfirmed.unwrap_or_else(|| match outcome {
-                    Err(error) => server.failure(&error),
-                    Ok(status) => AcmeError::Server {
-                        server: server.directory.clone(),
-                        why: format!("the order is {status:?}"),
-                    },
-                }))
-            }
+        let status = self.order.poll_ready(&retry_policy(ORDER_TIMEOUT)).await;
+        match status.map_err(failure)? {
+            OrderStatus::Ready => Ok(()),
+            status => Err(AcmeError::Server {
+                server: server.directory.clone(),
+                why: format!("the order is {status:?}"),
+            }),
         }
     }
 

@@ -8,4 +8,5 @@ mod cloudflare;
 mod dns01;
 mod pebble;
 mod process;
+mod synchronous;
 mod world;

@@ -31,15 +31,11 @@ impl Pebble {
             fs::write(&path, text).unwrap();
             path
         };
-        let key = PrivateKey::generate(PrivateKeyAlgorithm::ECDSA, 256).unwrap();
-        let spec = CertificateSpec {
-            common_name: "pebble".to_owned(),
-            ..CertificateSpec::default()
-        };
+        let (chain, key) = tls_pair();
         let config = json!({ "pebble": {
             "listenAddress": format!("127.0.0.1:{port}"),
-            "certificate": file("tls.crt", &self_signed(&spec, &key, skep_test_kit::start()).unwrap().chain),
-            "privateKey": file("tls.key", &key.pem(PrivateKeyEncoding::PKCS8)),
+            "certificate": file("tls.crt", &chain),
+            "privateKey": file("tls.key", &key),
             "httpPort": free_port(),
             "externalAccountBindingRequired": needs_binding,
             "externalAccountMACKeys": { "shop": EXTERNAL_KEY.1 },
@@ -73,4 +69,15 @@ impl Pebble {
             _directory: directory,
         }
     }
+}
+
+/// A self-signed certificate and its key, in PEM.
+pub(crate) fn tls_pair() -> (String, String) {
+    let key = PrivateKey::generate(PrivateKeyAlgorithm::ECDSA, 256).unwrap();
+    let spec = CertificateSpec {
+        common_name: "acme".to_owned(),
+        ..CertificateSpec::default()
+    };
+    let issued = self_signed(&spec, &key, skep_test_kit::start()).unwrap();
+    (issued.chain, key.pem(PrivateKeyEncoding::PKCS8))
 }
