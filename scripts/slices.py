@@ -99,12 +99,13 @@ def matrix() -> list[Slice]:
 
 
 def machines() -> list[Slice]:
-    minutes = {"out-of-memory": 4, "full-disk": 6, "pod-limits": 6, "storage": 10, "apparmor": 5, "vlans": 8, "far-server": 10, "wireguard": 20}
+    minutes = {"out-of-memory": 4, "full-disk": 6, "pod-limits": 6, "storage": 10, "apparmor": 5, "vlans": 8, "far-server": 10}
     minutes |= {"no-memory-cgroup": 4, "selinux": 12, "small-board": 12}
     return [
         *(story(f"machine-{name}", f"./dev machine {name}", estimate, "emulator") for name, estimate in minutes.items()),
         story("machine-power-cut", "./dev machine power-cut.cut renamed", 8, "emulator"),
         replace(story("machine-data-disk", "./dev machine data-disk.cut late-disk.cut old-image", 20, "emulator"), limit_factor=2),
+        replace(story("machine-wireguard", "./dev machine wireguard", 20, "emulator"), limit_factor=2),
         story("machine-shutdown", "./dev machine shutdown shutdown shutdown", 10, "emulator"),
         story("machine-crun-register", "./dev machine crun-register", 6, "emulator"),
         story("machine-tpm", "./dev machine tpm-seal tpm-boot tpm-lost", 10, "emulator tpm"),
