@@ -7,6 +7,8 @@ say() { printf '# %s\n' "$*"; }
 fail() { printf 'FAILED: %s\n' "$*"; describe_all; exit 1; }
 
 describe_all() {
+  # Tells an overloaded machine from a part that hangs.
+  top -b -n 2 -d 5 -c -w 160 | tac | sed '/^top - /q' | tac | head -n 20 || true
   skep get nodes,pods -A -o wide || true
   skep describe nodes || true
   skep describe pods -A | tail -n 40 || true
