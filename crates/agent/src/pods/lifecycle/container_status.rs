@@ -143,6 +143,9 @@ fn state(
 ) -> ContainerState {
     match &run.state {
         RunState::Created => waiting(why_waiting(desired, observed, container, role, now, plan)),
+        RunState::Running { .. } if observed.is_starting(&container.name) => {
+            waiting(why_waiting(desired, observed, container, role, now, plan))
+        }
         RunState::Running { .. } if role.lasts() && startup::hook_is_pending(observed, container, run) => {
             waiting(reason("ContainerCreating", ""))
         }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use skep_agent_runtime::ContainerId;
 use skep_api::{Container, ContainerState, ContainerStateTerminated, ContainerStatus};
 
-use super::{Desired, Observed, Run, Work};
+use super::{Desired, Observed, Run};
 
 /// Interactive shells ignore SIGTERM; a forgotten one must not delay its pod.
 const GRACE_MAX: Duration = Duration::from_secs(2);
@@ -54,7 +54,7 @@ pub(super) fn wants_holder(desired: &Desired, observed: &Observed) -> bool {
     if spec.ephemeral_containers.is_empty() || spec.host_network {
         return false;
     }
-    let starts = |container: &Container| observed.working.contains(&Work::Start(container.name.clone()));
+    let starts = |container: &Container| observed.is_starting(&container.name);
     let is_owned = own_runs(desired, observed).any(|run| !run.is_over() && !run.joined)
         || spec.all_containers().any(starts);
     observed.holder.is_some() || !is_owned

@@ -121,6 +121,21 @@ impl Story {
         })
     }
 
+    /// The engine reports the container of a start that has not ended as running.
+    pub(super) fn starts_slowly(&mut self, container: &str) -> &mut Self {
+        let action = match container {
+            super::HOLDER => Action::StartHolder,
+            _ => Action::Start {
+                container: container.to_owned(),
+                attempt: 0,
+                crashes: 0,
+            },
+        };
+        self.observed.begin(&action, self.now);
+        self.perform(action).expect("the engine works");
+        self
+    }
+
     /// The transcript since the last call.
     pub(super) fn transcript(&mut self) -> String {
         std::mem::take(&mut self.text)

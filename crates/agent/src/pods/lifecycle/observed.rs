@@ -81,6 +81,15 @@ impl Observed {
         self.started(container).next_back()
     }
 
+    /// True until the start of a container, or of the holder, has its result. The engine calls it running earlier, while the
+    /// gate still holds its command back, and the start may yet fail.
+    pub(crate) fn is_starting(&self, container: &str) -> bool {
+        self.working.contains(&match container {
+            super::HOLDER => Work::Holder,
+            _ => Work::Start(container.to_owned()),
+        })
+    }
+
     /// Why a container cannot have its removable devices now.
     pub(crate) fn device_obstacle(&self, container: &str) -> Option<&str> {
         self.attachments.get(container)?.obstacle.as_deref()

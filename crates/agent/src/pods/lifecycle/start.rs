@@ -6,7 +6,7 @@ use skep_agent_node::spec::needs_holder;
 use skep_api::{Container, Time};
 
 use super::{
-    Action, Address, Desired, Hook, Observed, Role, Run, VolumeState, Work,
+    Action, Address, Desired, HOLDER, Hook, Observed, Role, Run, VolumeState, Work,
     end::{self, Ending},
     ephemeral,
     next::{Next, is_changed, next},
@@ -192,7 +192,7 @@ fn plan_holder(
         return true;
     }
     if observed.holder.as_ref().is_some_and(Run::is_running) {
-        return true;
+        return !observed.is_starting(HOLDER);
     }
     let is_lost = observed.holder.as_ref().is_none_or(Run::is_over);
     let stranded: Vec<_> = observed
@@ -259,7 +259,7 @@ fn plan_running(
     } else if let Some(Hook::Failed(_)) = observed.hooks.get(&run.id) {
         "FailedPostStartHook".to_owned()
     } else {
-        if hook_is_pending(observed, container, run) {
+        if hook_is_pending(observed, container, run) && !observed.is_starting(name) {
             plan.act(Action::PostStart {
                 container: name.clone(),
                 id: run.id.clone(),

@@ -70,7 +70,9 @@ pub(super) fn has_started(observed: &Observed, container: &Container) -> bool {
         return false;
     };
     let known = observed.status.container(&container.name);
-    !hook_is_pending(observed, container, run) && probe_state(observed, container, run, known, true).started
+    !observed.is_starting(&container.name)
+        && !hook_is_pending(observed, container, run)
+        && probe_state(observed, container, run, known, true).started
 }
 
 /// The probes' results; until there are any, the last reported ones for this run.

@@ -1,5 +1,6 @@
 //! Golden transcripts of a pod's startup.
 
+mod gated;
 mod recovery;
 mod restarts;
 
