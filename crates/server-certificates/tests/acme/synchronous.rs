@@ -21,7 +21,7 @@ use crate::{
     world::{World, account_key, login},
 };
 
-/// What the server does when it is asked to validate.
+/// The answer to a challenge: one that is already invalid, or an HTTP error.
 #[derive(Clone, Copy)]
 enum Validation {
     Fails,
