@@ -191,6 +191,60 @@ fn a_command_that_is_not_in_the_image_is_reported_as_missing() {
     assert!(events.contains("executable file not found"), "{events}");
 }
 
+#[test]
+fn a_container_that_the_last_agent_left_at_the_gate_gets_to_run_its_command() {
+    let mut cluster = Cluster::start_on(Engine::own("held", 45));
+    let container = format!("{{name: main, image: '{SLEEPER}', imagePullPolicy: Never}}");
+    for name in ["free", "blocked"] {
+        cluster.apply(&skep_tests::manifest::pod(name, &container, ""));
+    }
+    cluster.ok(&words(
+        "wait --for=condition=Ready pod/free pod/blocked --timeout=60s",
+    ));
+    cluster.kill();
+    // A restart gives a container a new network namespace, and no agent connects it.
+    let restart = |pod: &str| {
+        let label = format!("label=skep.io/pod-name={pod}");
+        let id = cluster
+            .engine
+            .docker_lines(&["ps", "-q", "--filter", &label])
+            .remove(0);
+        cluster.engine.docker_lines(&["restart", "-t", "0", &id]);
+        id
+    };
+    let (free, blocked) = (restart("free"), restart("blocked"));
+    let pid = cluster
+        .engine
+        .docker_lines(&["inspect", "-f", "{{.State.Pid}}", &blocked])
+        .remove(0);
+    let occupied = Command::new("nsenter")
+        .args(["-n", "-t", &pid])
+        .args(words("ip link add eth0 type bridge"))
+        .status();
+    assert!(occupied.expect("nsenter is installed").success());
+
+    cluster.up_and_wait();
+    let running = |pod: &str| {
+        let label = format!("label=skep.io/pod-name={pod}");
+        eventually(&format!("{pod} runs its command"), SOON, || {
+            let id = cluster
+                .engine
+                .docker_lines(&["ps", "-q", "--filter", &label])
+                .pop()?;
+            let first = cluster
+                .engine
+                .docker(&["exec", &id, "cat", "/proc/1/cmdline"])
+                .stdout;
+            (!first.is_empty() && !first.starts_with(b"/dev/skep-gate")).then_some(id)
+        })
+    };
+    assert_eq!(running("free"), free);
+    assert_ne!(running("blocked"), blocked);
+    cluster.ok(&words(
+        "wait --for=condition=Ready pod/free pod/blocked --timeout=60s",
+    ));
+}
+
 /// Fails unless its first program reaches the outside at once.
 const EAGER: &str = "
 apiVersion: apps/v1

@@ -16,7 +16,6 @@ const PF_FORKNOEXEC: u32 = 0x40;
 /// The kernel has no notification for an `execve`, so this polls: it takes the process a fraction of a millisecond once its
 /// pod is connected.
 pub(crate) async fn has_begun(program: &Path, pid: i32) -> bool {
-    let file = |path: &Path| fs::metadata(path).map(|found| (found.dev(), found.ino())).ok();
     let Some(program) = file(program).filter(|_| pid > 0) else {
         return true;
     };
@@ -29,13 +28,27 @@ pub(crate) async fn has_begun(program: &Path, pid: i32) -> bool {
             behind_init(pid)
         };
         let command = command.filter(|pid| !is_before_exec(*pid));
-        match file(Path::new(&format!("/proc/{}/exe", command.unwrap_or(pid)))) {
+        match executable(command.unwrap_or(pid)) {
             Some(found) if command.is_none() || found == program => {
                 tokio::time::sleep(backoff.next_delay()).await;
             }
             found => return found.is_some(),
         }
     }
+}
+
+/// True if a process is seen to run the program at this path, the gate.
+pub(crate) fn is_held(program: &Path, pid: i32) -> bool {
+    file(program).is_some_and(|program| behind_init(pid).and_then(executable) == Some(program))
+}
+
+/// Device and inode: the gate has another path in a container.
+fn file(path: &Path) -> Option<(u64, u64)> {
+    fs::metadata(path).map(|found| (found.dev(), found.ino())).ok()
+}
+
+fn executable(pid: i32) -> Option<(u64, u64)> {
+    file(Path::new(&format!("/proc/{pid}/exe")))
 }
 
 /// The child of the engine's init program, or else the process itself. `None` until that is known.
@@ -123,8 +136,10 @@ mod tests {
             tokio::pin!(wait);
             let early = tokio::time::timeout(PAUSE_MAX, &mut wait).await;
             assert!(early.is_err(), "it still waits for its input");
+            assert!(is_held(&sh, pid));
             drop(process.stdin.take());
             assert_eq!(wait.await, expected);
+            assert!(!is_held(&sh, pid));
             process.kill().unwrap();
             process.wait().unwrap();
         }

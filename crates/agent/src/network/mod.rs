@@ -42,7 +42,11 @@ use skep_sys::{Locked, RwLocked};
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 
 pub(crate) use self::{
-    begun::has_begun, handles::Handles, manager::NetworkManager, member::Member, probes::probe_nodes,
+    begun::{has_begun, is_held},
+    handles::Handles,
+    manager::NetworkManager,
+    member::Member,
+    probes::probe_nodes,
     sweep::sweep_connections,
 };
 use self::{drain::Revisions, host_ports::HostPorts, netd::Netd};

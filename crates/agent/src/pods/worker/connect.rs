@@ -10,7 +10,7 @@ use skep_agent_runtime::{Container, ContainerNetwork, RunState, RuntimeError, bl
 use skep_api::{DnsPolicy, Pod};
 
 use super::{connector::Connector, job::Job};
-use crate::network::{Network, has_begun};
+use crate::network::{Network, has_begun, is_held};
 
 /// How long the gate may take once the pod is connected.
 const GATE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -42,6 +42,13 @@ pub(super) async fn begin(job: &Job, id: &str) -> Result<(), RuntimeError> {
         Err(_) => Err(RuntimeError::Engine(
             "the container does not begin although its pod is connected; does its seccomp profile allow netlink sockets?".to_owned(),
         )),
+    }
+}
+
+/// The engine calls a container running while the gate holds it. Taken as only created, it has its start resumed.
+pub(super) fn reset_if_held(connector: &Connector, container: &mut Container) {
+    if matches!(container.state, RunState::Running { .. }) && is_held(&connector.gate, container.pid) {
+        container.state = RunState::Created;
     }
 }
 

@@ -25,7 +25,7 @@ pub(super) async fn inspect(
     desired: &Desired,
     id: &str,
 ) -> Result<Observation, RuntimeError> {
-    let Some(container) = connector.runtime.container(id).await? else {
+    let Some(mut container) = connector.runtime.container(id).await? else {
         return Ok(Observation::Gone(id.to_owned()));
     };
     // Somebody may have restarted it, and with it its network.
@@ -34,6 +34,7 @@ pub(super) async fn inspect(
         && let Err(error) = connect::connect(connector, &desired.pod, &container).await
     {
         tracing::warn!(pod = %desired.pod.metadata.key(), %error, "cannot connect the pod to the network");
+        connect::reset_if_held(connector, &mut container);
     }
     let seen = examine(&*connector.runtime, &connector.volumes, desired, &container).await;
     Ok(seen.map_or_else(

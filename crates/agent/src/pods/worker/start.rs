@@ -83,12 +83,13 @@ pub(super) async fn holder(job: &Job) -> ActionResult {
     done
 }
 
-/// Starts a container that was made before and never started.
+/// Starts a container that was made before and has never run its command.
 pub(super) async fn resume(job: &Job, name: &str, id: &str) -> ActionResult {
     let found = job.executor.runtime.container(id).await;
     match found.map_err(|error| (Vec::new(), Problem::engine("RunContainerError", &error)))? {
         None => Ok(vec![Observation::Gone(id.to_owned())]),
-        Some(container) => {
+        Some(mut container) => {
+            connect::reset_if_held(&job.executor.connector, &mut container);
             let Some((_, mut run)) = examine(
                 &*job.executor.runtime,
                 &job.executor.volumes,

@@ -79,7 +79,7 @@ impl Worker {
         handles: Arc<WorkerHandles>,
         inbox: Arc<Inbox>,
         desired: Desired,
-        containers: Vec<Container>,
+        mut containers: Vec<Container>,
         has_volumes: bool,
     ) -> Self {
         let uid = &desired.pod.metadata.uid;
@@ -91,6 +91,10 @@ impl Worker {
         };
         if has_volumes || !containers.is_empty() {
             observed.volumes = VolumeState::Unknown;
+        }
+        let is_to_stay = desired.ending.is_none() && handles.config.connects_pods();
+        for container in containers.iter_mut().filter(|_| is_to_stay) {
+            connect::reset_if_held(&handles.connector, container);
         }
         let mut first_seen = BTreeMap::new();
         for container in &containers {
@@ -115,7 +119,6 @@ impl Worker {
         }
         observed.devices = handles.devices.held(uid);
         let mut tasks = JoinSet::new();
-        let is_to_stay = desired.ending.is_none() && handles.config.connects_pods();
         for container in containers.into_iter().filter(|_| is_to_stay) {
             tasks.spawn(reconnect(
                 Arc::clone(&handles.connector),
