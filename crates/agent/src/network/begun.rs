@@ -127,10 +127,13 @@ mod tests {
         let script = |script: &str| {
             let mut command = Command::new(&sh);
             command.args(["-c", script]).stdin(Stdio::piped());
-            command.spawn().unwrap()
+            command.stdout(Stdio::piped()).spawn().unwrap()
         };
         for (end, expected) in [("exec sleep 60", true), ("exit 3", false)] {
-            let mut process = script(&format!("read line; {end}"));
+            let mut process = script(&format!("echo; read line; {end}"));
+            BufReader::new(process.stdout.as_mut().unwrap())
+                .read_line(&mut String::new())
+                .unwrap();
             let pid = i32::try_from(process.id()).unwrap();
             let wait = has_begun(&sh, pid);
             tokio::pin!(wait);
