@@ -321,6 +321,8 @@ fn a_stick_brings_the_release_and_takes_the_report_back() {
         "skep fleet enroll shop south; skep fleet publish shop shop-1.bundle; skep fleet stick shop stick north south",
         &["north: gets shop-1@", "south: gets no release yet"],
     );
+    // The objects may be healthy while the report still calls their release the one being installed.
+    reports(r#""revision":"shop-1@"#);
     reports(r#""health":"Healthy""#);
     workstation.prints(
         "skep fleet stick shop stick south",

@@ -26,7 +26,7 @@ fn a_stick_carries_a_copy_and_requests_that_no_other_site_can_read_or_replay() {
     office.ok("skep fleet stick shop stick york");
     publisher.until(
         "cat stick/york.report; ls stick",
-        &[r#""health":"Healthy""#, "york.copy"],
+        &[r#""revision":"shop-1@"#, r#""health":"Healthy""#, "york.copy"],
     );
     office.ok("cp -r stick monday; ! (cat stick/york.report; gzip -dcf stick/york.copy) | grep -a -e support-bundle -e honey");
     publisher.until(
