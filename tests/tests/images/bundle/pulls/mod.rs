@@ -102,7 +102,7 @@ impl Site {
     }
 
     #[track_caller]
-    fn until(&self, script: &str, holds: impl Fn(&str) -> bool) {
+    fn until(&self, script: &str, holds: impl Fn(&str) -> bool) -> String {
         let began = Instant::now();
         eventually(script, WITHIN, || {
             let text = self.workstation.ok(script);
@@ -112,8 +112,8 @@ impl Site {
                 "{text}\n{}",
                 self.workstation.ok("skep app ls")
             );
-            is_met.then_some(())
-        });
+            is_met.then(|| text.trim().to_owned())
+        })
     }
 
     #[track_caller]

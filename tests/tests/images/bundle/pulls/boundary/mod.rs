@@ -145,11 +145,15 @@ impl Site {
         });
     }
 
-    /// A release waits for pods, which have no node here.
+    /// A release waits for pods, which have no node here. The deadline is for each next object, as there are hundreds.
     fn until_written(&self, prefix: &str, count: usize) {
         let script =
             format!("skep get {KINDS},gateways -n team -o name | grep -cE '/{prefix}-[0-9]+$' || true");
-        self.until(&script, |found| found.parse::<usize>().unwrap() >= count);
+        let mut written = 0;
+        while written < count {
+            let more = self.until(&script, |found| found.parse::<usize>().unwrap() > written);
+            written = more.parse().unwrap();
+        }
     }
 }
 
